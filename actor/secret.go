@@ -29,8 +29,9 @@ func (c *cell) secrets() map[string][]byte {
 // mask hides the actor's secrets in the text of an error or panic. mu must not be held.
 func (c *cell) mask(text string) string {
 	var m secret.Mask
-	for _, value := range c.secrets() {
+	for name, value := range c.secrets() {
 		m.Add(value)
+		m.AddCredentials(secret.Find(name, string(value)))
 	}
 	return m.Apply(text)
 }

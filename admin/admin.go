@@ -141,7 +141,7 @@ func (a *api) describeProblems() {
 	s := a.huma.OpenAPI().Components.Schemas.Map()
 	delete(s, "ErrorModel")
 	delete(s, "ErrorDetail")
-	s["Problem"] = problemSchema()
+	s["Problem"] = problemSchema(a.huma.OpenAPI().Components.Schemas)
 	describeViews(s)
 }
 

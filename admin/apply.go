@@ -34,7 +34,7 @@ type changeList struct {
 	Images       []sup.ResolvedImage `json:"images,omitempty" doc:"In a dry run, the digests of the images and what they declare. An archive is missing until it has been uploaded."`
 	Refused      string              `json:"refused,omitempty" doc:"In a dry run, the preflight failure that would reject the change before anything is stopped."`
 	Warnings     []string            `json:"warnings,omitempty" doc:"Manifest fields that have no effect, and drift that apply does not correct: children that are not running, and children manually added to or removed from a nested supervisor."`
-	WarningKinds []string            `json:"warning_kinds,omitempty" doc:"The kind of each warning: setting, placement, start, port_conflict, missing_bundle, data_loss, new_volume, drift, count or unknown. Later releases may add kinds."`
+	WarningKinds []string            `json:"warning_kinds,omitempty" doc:"The kind of each warning: setting, placement, start, port_conflict, missing_bundle, data_loss, new_volume, shared_volume, drift, count or unknown. Later releases may add kinds."`
 }
 
 func newChangeList(changes []sup.Change, warnings ...[]warning.Warning) *struct{ Body changeList } {
@@ -80,12 +80,12 @@ func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Bo
 	}
 	apply := &fsm.ApplyManifest{Spec: spec, Home: a.node.Name(), IfMatch: in.etag(), Force: in.Force, KeepImages: in.KeepImages, NewVolumes: in.NewVolumes}
 	apply.Pull, apply.AllowDataLoss = in.Pull, in.AllowDataLoss
-	warnings = append(warnings, a.newVolumes(ctx, &spec)...)
+	warnings = append(warnings, a.volumeWarnings(ctx, &spec)...)
 	done, err := a.node.Do(ctx, fsm.Command{ApplyManifest: apply}, in.IdempotencyKey)
 	if err != nil {
 		return nil, err
 	}
-	return newChangeList(done.Changes, warnings, retainedKeys(done), slices.DeleteFunc(a.drift(ctx, &spec), isNewVolume)), nil
+	return newChangeList(done.Changes, warnings, retainedKeys(done), slices.DeleteFunc(a.drift(ctx, &spec), isAboutVolume)), nil
 }
 
 // retainedKeys returns the warnings about the keys whose supervisor a request has removed.
@@ -126,15 +126,18 @@ func (a *api) drift(ctx context.Context, spec *sup.Spec) []warning.Warning {
 	return warning.Join(ans.Apart, ans.ApartKinds)
 }
 
-// newVolumes names the volumes that applying a manifest would create, or put in place of others.
-func (a *api) newVolumes(ctx context.Context, spec *sup.Spec) []warning.Warning {
+// volumeWarnings names the volumes that applying a manifest would create, put in place of others, or share with a
+// one-off command. That can be known only before the apply.
+func (a *api) volumeWarnings(ctx context.Context, spec *sup.Spec) []warning.Warning {
 	if len(fsm.VolumeUsersOf(spec)) == 0 {
 		return nil
 	}
-	return slices.DeleteFunc(a.drift(ctx, spec), func(w warning.Warning) bool { return !isNewVolume(w) })
+	return slices.DeleteFunc(a.drift(ctx, spec), func(w warning.Warning) bool { return !isAboutVolume(w) })
 }
 
-func isNewVolume(w warning.Warning) bool { return w.Kind == warning.NewVolume }
+func isAboutVolume(w warning.Warning) bool {
+	return w.Kind == warning.NewVolume || w.Kind == warning.SharedVolume
+}
 
 func (a *api) spreadWarnings(ctx context.Context, name sup.Name, spec *sup.Spec) []warning.Warning {
 	return warning.Spread(name, spec, func() ([]sup.NodeInfo, error) {

@@ -24,7 +24,7 @@ func (a *api) failedOutputRoute() {
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: "/v1/supervisors/{sup}/children/{child}/failed-output", OperationID: "read-failed-output",
 		Summary: "Read the end of a command's last failed run", Tags: []string{"children"},
-		Description: "The secrets of that run are masked. A node remembers the last 128 commands that have failed since it " +
+		Description: "The credentials of that run are masked. A node remembers the last 128 commands that have failed since it " +
 			"started. Requires the operator role.",
 		Metadata:  map[string]any{needs: Operator},
 		Responses: refuses(asking, sup.CodeSupervisorNotFound, sup.CodeChildNotFound, sup.CodeNodeNotFound, sup.CodeNodeUnreachable, sup.CodeOlderNodes),

@@ -147,7 +147,7 @@ func (a *api) rollback(ctx context.Context, in *rollback) (*struct{ Body changeL
 		return nil, err
 	}
 	if target != nil {
-		warnings = append(warnings, a.newVolumes(ctx, target)...)
+		warnings = append(warnings, a.volumeWarnings(ctx, target)...)
 	}
 	// Apply decides even if the revision could not be read, because a retry must get its recorded outcome.
 	cmd := &fsm.Rollback{Name: in.Supervisor, Revision: in.Body.Revision, IfMatch: in.etag(), Force: in.Force, AllowDataLoss: in.AllowDataLoss}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/validation"
+	"github.com/supnode/supnode/internal/selectorkind"
 	"github.com/supnode/supnode/internal/textutil"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -101,8 +102,7 @@ func fieldError(d *huma.ErrorDetail) sup.FieldError {
 		if m, _ := d.Value.(map[string]any); len(m) > 0 && m["node"] == nil && m["custom"] == nil && m["fallback"] == nil {
 			e.Message += "; to choose nodes by their tags, write require: {zone: a}"
 		} else if is && sup.NodeName(text).Valid() {
-			kinds := []string{"local_first", "round_robin", "least_loaded", "random", "spread"}
-			e.Message += cmp.Or(suggestValue(text, kinds), fmt.Sprintf("; for a node, write {node: %s}", text))
+			e.Message += cmp.Or(suggestValue(text, selectorkind.Simple), fmt.Sprintf("; for a node, write {node: %s}", text))
 		}
 		if name == "publish" {
 			e.Message = sup.PublishForms

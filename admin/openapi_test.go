@@ -3,11 +3,14 @@ package admin
 import (
 	"encoding/json"
 	"net/http"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/supnode/supnode/internal/selectorkind"
+	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/expect"
 )
 
@@ -46,5 +49,36 @@ func TestOpenAPIDocument(t *testing.T) {
 	}
 	if strings.Contains(w.Body.String(), "ErrorModel") {
 		t.Error("huma's own errors are described")
+	}
+}
+
+func TestEveryFieldOfAnErrorHasAType(t *testing.T) {
+	described := problemSchema(schemas()).Properties
+	for code, r := range refusals {
+		for _, name := range r.fields {
+			if s := described[name]; s == nil || s.Type == "" {
+				t.Errorf("the field %s of %s has no type in problemSchema", name, code)
+			}
+		}
+	}
+}
+
+// Clients up to release 0.9 refuse a whole answer if one of these objects has anything else. Put a new setting
+// beside the object, or leave it out of the answers that those clients read.
+func TestObjectsThatReleasedClientsReadStrictlyAreFrozen(t *testing.T) {
+	for typ, want := range map[reflect.Type]string{
+		reflect.TypeFor[sup.Route]():         "Hosts Path Port TLS Nodes ResponseTimeout RedirectFrom Sticky",
+		reflect.TypeFor[sup.PublishedPort](): "Listen Port Nodes ProxyProtocol",
+		reflect.TypeFor[sup.Selector]():      "Kind Node Fallback Custom",
+		reflect.TypeFor[sup.BackupPolicy]():  "Method Every Keep MaxPause Command Child Path",
+	} {
+		for f := range typ.Fields() {
+			if f.Tag.Get("json") != "-" && !slices.Contains(strings.Fields(want), f.Name) {
+				t.Errorf("%s.%s would break the clients of release 0.9", typ, f.Name)
+			}
+		}
+	}
+	if got := selectorkind.Choices(); got != "local_first, round_robin, least_loaded, random or spread" {
+		t.Errorf("the clients of release 0.9 cannot read all of %s", got)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/internal/selectorkind"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -118,10 +119,10 @@ func oneOf[T ~string](doc string, values ...T) *huma.Schema {
 func (selectorSchema) Schema(huma.Registry) *huma.Schema {
 	text := func() *huma.Schema { return &huma.Schema{Type: huma.TypeString} }
 	alternatives := []*huma.Schema{
-		oneOf("", sup.SelectLocalFirst, sup.SelectRoundRobin, sup.SelectLeastLoaded, sup.SelectRandom, sup.SelectSpread),
+		oneOf("", selectorkind.Simple...),
 		object(map[string]*huma.Schema{
 			"node":     text(),
-			"fallback": oneOf("The selector to use while the node is unavailable. Without it, the child waits for the node.", sup.SelectLocalFirst, sup.SelectRoundRobin, sup.SelectLeastLoaded, sup.SelectRandom, sup.SelectSpread),
+			"fallback": oneOf("The selector to use while the node is unavailable. Without it, the child waits for the node.", selectorkind.Simple...),
 		}, "node"),
 		object(map[string]*huma.Schema{"custom": text()}, "custom"),
 	}
@@ -148,7 +149,11 @@ func (durationSchema) Schema(huma.Registry) *huma.Schema {
 }
 
 // problemSchema returns the schema of error responses.
-func problemSchema() *huma.Schema {
+func problemSchema(r huma.Registry) *huma.Schema {
+	orNull := func(doc string) *huma.Schema {
+		return &huma.Schema{Type: huma.TypeString, Nullable: true, Description: doc}
+	}
+	fieldError := r.Schema(reflect.TypeFor[sup.FieldError](), true, "")
 	text := func(doc string) *huma.Schema { return &huma.Schema{Type: huma.TypeString, Description: doc} }
 	var codes []any
 	for _, c := range codesInOrder() {
@@ -163,6 +168,21 @@ func problemSchema() *huma.Schema {
 			"may_commit": {Type: huma.TypeBoolean, Description: "With no_leader: whether the write reached a leader and may still take effect. If true, retry with the same Idempotency-Key to get the outcome."},
 			"detail":     text("A human-readable explanation."),
 			"code":       {Type: huma.TypeString, Enum: codes, Description: "The machine-readable error code. It determines the additional fields."},
+
+			"supervisor":   orNull("The name of the supervisor."),
+			"child":        orNull("The ID of the child."),
+			"node":         orNull("The name of the node."),
+			"name":         orNull("The global name, or the name of the secret or volume."),
+			"behavior":     orNull("The behavior that no node has."),
+			"selector":     orNull("The name of the custom selector."),
+			"strategy":     orNull("The strategy of the supervisor."),
+			"reason":       orNull("Why the child failed to start, or why the supervisor stopped."),
+			"reasons":      {Type: huma.TypeObject, AdditionalProperties: text(""), Description: "The reason for each node, by its name."},
+			"errors":       {Type: huma.TypeArray, Items: fieldError, Description: "The invalid fields of the request."},
+			"max_restarts": {Type: huma.TypeInteger, Description: "The number of restarts that the supervisor allows."},
+			"within":       {Type: huma.TypeString, Examples: []any{"5s"}, Description: "The duration in which restarts are counted."},
+			"bound":        {Type: huma.TypeInteger, Format: "int64", Description: "The limit that was reached, or the ID of the oldest retained event."},
+			"failure":      r.Schema(reflect.TypeFor[sup.MessageFailure](), true, ""),
 		},
 		Required:             []string{"type", "title", "status", "detail", "code"},
 		AdditionalProperties: true,

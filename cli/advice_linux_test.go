@@ -97,6 +97,10 @@ func TestApplyLeavesAOneOffCommandRunning(t *testing.T) {
 
 	_, warnings := r.expect(0, nil, r.applyOnN2(web+", args: [-u]}"))
 	r.contains(warnings, "the one-off command shop/run-")
+	r.contains(warnings, "shop/web starts on volume shop/data, which the one-off command shop/run-")
+	if _, warnings := r.expect(0, nil, r.applyOnN2(web+", args: [-u]}")); strings.Contains(warnings, "starts on volume") {
+		t.Errorf("an apply that starts nothing warns: %s", warnings)
+	}
 	_, refusal := r.expect(1, nil, r.applyOnN2(`{id: web, command: /bin/sh, args: [-c, "`+script+`"], volumes: [data]}`))
 	r.contains(refusal, "would run the same program")
 	expect.NoError(t, os.Remove(file))

@@ -13,6 +13,8 @@ import (
 // Upload stores a directory, a tar or zip archive or a single file as a bundle, and returns the
 // digest for ExecArgs.Bundle or, for the output of docker save, ExecArgs.Image. It transfers nothing if
 // the cluster has the bundle already. A bundle that no spec refers to is deleted after an hour.
+//
+// Windows has no permission to execute a file, so upload programs from there in a tar archive.
 func (c *Client) Upload(ctx context.Context, path string) (supervisor.Digest, error) {
 	source, err := bundle.Open(path)
 	if err != nil {

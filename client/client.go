@@ -14,6 +14,11 @@
 //
 // Errors match the same types as on a node, with errors.As and errors.Is.
 //
+// # Newer clusters
+//
+// The client ignores the fields of an answer that it does not know, and passes on unknown kinds of
+// selectors, events and errors. Only [Client.Export] refuses such an answer.
+//
 // # Failover
 //
 // If a node is unreachable or has no leader, the client tries the other addresses, and keeps
@@ -285,7 +290,7 @@ func fetchAll[T any](ctx context.Context, c *Client, r request) (all []T, err er
 		}
 		var items []T
 		var next string
-		invalid = cmp.Or(invalid, json.Unmarshal(page[r.path[len(r.path)-1]], &items))
+		invalid = cmp.Or(invalid, httpclient.Decode(page[r.path[len(r.path)-1]], &items))
 		if page["next"] != nil {
 			invalid = cmp.Or(invalid, json.Unmarshal(page["next"], &next))
 		}

@@ -2,9 +2,11 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"strconv"
 	"strings"
 
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/internal/reqctx"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -84,17 +86,26 @@ func (c *Client) History(ctx context.Context, n supervisor.Name) ([]supervisor.R
 	return list.Revisions, err
 }
 
-// Export implements [supervisor.Handle.Export].
+// Export implements [supervisor.Handle.Export]. It fails if the manifest has a setting of a later release that
+// a Spec cannot hold, because applying the result would remove that setting.
 func (c *Client) Export(ctx context.Context, n supervisor.Name, revision uint64) (export supervisor.Export, err error) {
 	r := get("supervisors", string(n), "manifest")
 	if revision != 0 {
 		r = r.param("revision", strconv.FormatUint(revision, 10))
 	}
 	answer, err := c.send(ctx, r)
-	if err == nil {
-		export.ETag, err = strings.Trim(answer.Header.Get("ETag"), `"`), answer.Into(&export.Manifest)
+	if err != nil {
+		return export, err
 	}
-	return export, err
+	unknown, err := httpclient.DecodeSpec(answer.Body, &export.Manifest)
+	if err != nil {
+		return supervisor.Export{}, fmt.Errorf("decode response: %w", err)
+	}
+	if len(unknown) > 0 && !reqctx.PartialManifest(ctx) {
+		return supervisor.Export{}, httpclient.NeedsNewerClient(n, unknown[0])
+	}
+	export.ETag = strings.Trim(answer.Header.Get("ETag"), `"`)
+	return export, nil
 }
 
 // Rollback implements [supervisor.Handle.Rollback].

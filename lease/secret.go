@@ -19,17 +19,9 @@ type Secret struct {
 // Mask returns the mask that hides the child's secrets.
 func (s Spawn) Mask() (m secret.Mask) {
 	for _, x := range s.Secrets {
-		m.Add(x.Value)
+		envfile.MaskSecret(&m, x.Value)
 		if len(x.Variables) > 0 { // env may have it in a URL
 			m.Add([]byte(secret.Escape(strings.TrimSuffix(string(x.Value), "\n"))))
-		}
-		// An env_secret also holds settings such as "1", which cannot all be hidden.
-		env, _ := envfile.ParseSecret(x.Value)
-		for _, entry := range env {
-			name, value, _ := strings.Cut(entry, "=")
-			for _, credential := range envfile.Credentials(name, value) {
-				m.Add([]byte(credential))
-			}
 		}
 	}
 	return m

@@ -11,6 +11,7 @@ import (
 	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/internal/warning"
 	"github.com/supnode/supnode/node/internal/actors/locator"
+	"github.com/supnode/supnode/node/internal/admission"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/platform/images"
 	sup "github.com/supnode/supnode/supervisor"
@@ -133,6 +134,7 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 		a.Changes = changes
 		a.addWarnings(slices.Concat(
 			warning.List(warning.Drift, state.Apart(q.Manifest.Name, changes)...),
+			warning.List(warning.SharedVolume, admission.OneOffWarnings(state, q.Manifest, changes)...),
 			warning.List(warning.Placement, state.PlacementWarnings(q.Manifest)...),
 			warning.List(warning.DataLoss, state.CheckpointWarnings(q.Manifest)...)))
 		state.AddValues(q.Manifest, changes)

@@ -158,11 +158,6 @@ func (j commandJSON) network() commandNetwork {
 	return n
 }
 
-// hasNormalExit reports whether a command sets normal_exit.
-func (c *ChildSpec) hasNormalExit() bool {
-	return c.mentions("normal_exit") && len(c.command().parse().NormalExit) > 0
-}
-
 // IsJob reports whether the child is a command with ready.exit.
 func (c *ChildSpec) IsJob() bool {
 	if !bytes.Contains(c.command(), []byte(`"exit"`)) {

@@ -84,7 +84,7 @@ func (h *Handle) isNewManifest(ctx context.Context, o Options) bool {
 		return false
 	}
 	for _, r := range slices.Backward(revisions) {
-		export, err := h.Export(ctx, r.Revision)
+		export, err := h.Export(reqctx.WithPartialManifest(ctx), r.Revision)
 		if err != nil {
 			return false
 		}

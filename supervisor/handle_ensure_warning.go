@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/internal/notice"
+	"github.com/supnode/supnode/internal/reqctx"
 )
 
 const (
@@ -33,7 +34,7 @@ func (h *Handle) warnIfIgnored(ctx context.Context, o Options, rollout *RolloutI
 	}
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
-	export, err := h.Export(ctx, 0)
+	export, err := h.Export(reqctx.WithPartialManifest(ctx), 0)
 	if err != nil {
 		return // a client may lack the role
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/internal/poll"
+	"github.com/supnode/supnode/internal/reqctx"
 )
 
 // Optional Cluster methods, which nodes and clients have.
@@ -151,7 +152,7 @@ func (h *Handle) failedSupervisors(ctx context.Context, crashedIn Name) []Name {
 	for n := crashedIn; isBelow(n, h.name); n = Name(path.Dir(string(n))) {
 		below = slices.Insert(below, 0, n)
 	}
-	export, _ := h.Export(ctx, 0) // the stop matters more than its detail
+	export, _ := h.Export(reqctx.WithPartialManifest(ctx), 0) // the stop matters more than its detail
 	manifest, _ := export.Manifest.Prepared()
 	below = append(below, subSupervisors(h.name, &manifest)...)
 	failed := []Name{h.name}

@@ -3,10 +3,10 @@ package supervisor
 // MessageFailure describes a failed call or cast in enough detail for a client to rebuild the error
 // of package actor.
 type MessageFailure struct {
-	Kind    FailureKind `json:"kind" cbor:"1,keyasint"`
-	Node    NodeName    `json:"node,omitempty" cbor:"2,keyasint,omitempty"`
-	Message string      `json:"message,omitempty" cbor:"3,keyasint,omitempty"`
-	Errors  []string    `json:"errors,omitempty" cbor:"4,keyasint,omitempty"` // see actor.RegisterError
+	Kind    FailureKind `json:"kind" doc:"Stage at which the message failed: delivery, request, handler, panic or reply." cbor:"1,keyasint"`
+	Node    NodeName    `json:"node,omitempty" doc:"Node of the actor." cbor:"2,keyasint,omitempty"`
+	Message string      `json:"message,omitempty" doc:"Text of the error or panic." cbor:"3,keyasint,omitempty"`
+	Errors  []string    `json:"errors,omitempty" doc:"Names of the registered errors that the failure matches." cbor:"4,keyasint,omitempty"` // see actor.RegisterError
 }
 
 // FailureKind is the stage at which a message failed.

@@ -53,10 +53,10 @@ const (
 
 // FieldError describes an invalid field in a request or file.
 type FieldError struct {
-	Location string `json:"location" cbor:"1,keyasint"` // e.g. children[2].restart
-	Message  string `json:"message" cbor:"2,keyasint"`
+	Location string `json:"location" doc:"Path of the field, such as children[2].restart." cbor:"1,keyasint"`
+	Message  string `json:"message" doc:"What is wrong with the field." cbor:"2,keyasint"`
 	// Kind is set by the node that validates a request, and is not replicated.
-	Kind FieldErrorKind `json:"kind,omitempty" cbor:"-" since:"5,optional"`
+	Kind FieldErrorKind `json:"kind,omitempty" doc:"unknown_field or unknown_parameter. Omitted for an invalid value." cbor:"-" since:"5,optional"`
 }
 
 // FieldErrorKind classifies a FieldError for programs. It is empty for an invalid value.

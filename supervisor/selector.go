@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+
+	"github.com/supnode/supnode/internal/selectorkind"
 )
 
 // SelectorKind names a way to choose a node (S29).
@@ -91,8 +93,7 @@ func (s *Selector) UnmarshalJSON(b []byte) error {
 		if err := json.Unmarshal(b, &k); err != nil {
 			return err
 		}
-		switch k {
-		case SelectLocalFirst, SelectRoundRobin, SelectLeastLoaded, SelectRandom, SelectSpread:
+		if selectorkind.IsSimple(string(k)) {
 			*s = Selector{Kind: k}
 			return nil
 		}

@@ -43,9 +43,6 @@ func (s Spec) warnings(at string) (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("the backoff of %q allows more than %d restarts within %s, so a crash loop will stop the supervisor: "+
 				"set exceeded: wait in restart_intensity, or raise max_restarts", at+string(c.ID), s.Intensity.MaxRestarts, s.Intensity.Within))
 		}
-		if c.Schedule == nil && c.hasNormalExit() && (c.Restart == Permanent || c.Restart == "") {
-			warnings = append(warnings, fmt.Sprintf("normal_exit does not prevent restarts of %q because it is permanent; set restart: transient", at+string(c.ID)))
-		}
 		warnings = append(warnings, c.commandWarnings(at+string(c.ID))...)
 		if c.Significant && s.AutoShutdown.Stops(false) && (c.Restart == Permanent || c.Restart == "") {
 			warnings = append(warnings, fmt.Sprintf("exits of significant child %q will not trigger auto_shutdown because it is permanent; "+

@@ -2,6 +2,8 @@ package supervisor
 
 import (
 	"fmt"
+
+	"github.com/supnode/supnode/internal/selectorkind"
 )
 
 // Limits on a manifest.
@@ -329,19 +331,16 @@ func (v *validator) argLimits(at string, c ChildSpec) {
 }
 
 func (v *validator) selector(at string, s *Selector) {
-	if s == nil {
+	if s == nil || selectorkind.IsSimple(string(s.Kind)) {
 		return
 	}
 	switch s.Kind {
-	case SelectLocalFirst, SelectRoundRobin, SelectLeastLoaded, SelectRandom, SelectSpread:
 	case SelectNode:
 		if !s.Node.Valid() {
 			v.add(at+".node", "%s", s.Node.Wrong())
 		}
-		switch s.Fallback {
-		case "", SelectLocalFirst, SelectRoundRobin, SelectLeastLoaded, SelectRandom, SelectSpread:
-		default:
-			v.add(at+".fallback", "%q is not a fallback; use local_first, round_robin, least_loaded, random or spread", s.Fallback)
+		if s.Fallback != "" && !selectorkind.IsSimple(string(s.Fallback)) {
+			v.add(at+".fallback", "%q is not a fallback; use %s", s.Fallback, selectorkind.Choices())
 		}
 	case SelectCustom:
 		if !validSelectorName(s.Custom) {

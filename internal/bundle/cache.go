@@ -16,8 +16,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -110,7 +108,7 @@ func CheckExec(dir string) error {
 	if err := errors.Join(f.Chmod(0o700), f.Close()); err != nil {
 		return err
 	}
-	if unix.Access(f.Name(), unix.X_OK) != nil {
+	if !isExecutable(f.Name()) {
 		return fmt.Errorf("%s is mounted with noexec; choose a directory on another file system", dir)
 	}
 	return nil

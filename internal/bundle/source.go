@@ -179,6 +179,7 @@ func walkTree(dir string, filter func(name string, d fs.DirEntry) (bool, error))
 			if err != nil {
 				return err
 			}
+			name = filepath.ToSlash(name)
 			if keep, err := filter(name, d); !keep {
 				return err
 			}
@@ -197,6 +198,7 @@ func walkTree(dir string, filter func(name string, d fs.DirEntry) (bool, error))
 				if h.Linkname, err = os.Readlink(path); err != nil {
 					return err
 				}
+				h.Linkname = filepath.ToSlash(h.Linkname)
 			}
 			return visit(h, nil)
 		})

@@ -10,8 +10,6 @@ import (
 	"os"
 	"path"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // unpack extracts an archive into an empty directory, as read-only files. After an error, the caller
@@ -116,8 +114,7 @@ func (x *extractor) add(h *tar.Header, content io.Reader) error {
 	w := &syncWriter{file: f, fits: x.fits}
 	_, err = io.CopyBuffer(w, content, x.buffer)
 	if err = cmp.Or(err, w.wait()); err == nil {
-		at := unix.NsecToTimeval(x.modified.UnixNano())
-		err = errors.Join(f.Chmod(fs.FileMode(h.Mode&x.mask)), unix.Futimes(int(f.Fd()), []unix.Timeval{at, at}))
+		err = errors.Join(f.Chmod(fs.FileMode(h.Mode&x.mask)), setModified(f, x.modified))
 	}
 	if err == nil && x.uid >= 0 {
 		err = f.Chown(x.uid, x.gid)

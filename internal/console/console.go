@@ -47,6 +47,7 @@ type ExecRequest struct {
 	Attach   bool      `json:"attach,omitempty" doc:"Run no program, but connect to the streams of the command itself, which must set attach." cbor:"3,keyasint,omitempty"`
 
 	TempDir string `json:"-" cbor:"-"` // replaces TMPDIR; only the node itself sets it
+	SetPWD  bool   `json:"-" cbor:"-"` // sets PWD to the working directory, as a shell would; likewise
 }
 
 // A StartError means that the program of an ExecRequest was refused or could not be executed.

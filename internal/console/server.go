@@ -13,6 +13,8 @@ import (
 
 	"github.com/libp2p/go-yamux/v5"
 	"golang.org/x/sys/unix"
+
+	"github.com/supnode/supnode/internal/secret"
 )
 
 // maxDrain bounds the output that is read after the exit. A descendant may keep writing.
@@ -27,6 +29,8 @@ type Streams struct {
 	// Resized yields the latest size of the client's terminal, for a program that has a terminal of its own.
 	// It is closed when the session ends.
 	Resized <-chan Size
+	// Mask, if set, receives the mask for the credentials of the program. It is valid once the program has exited.
+	Mask *secret.Mask
 }
 
 // A Program runs until it exits, or kills itself when ctx is done. It does not close the streams.
@@ -93,7 +97,7 @@ func relay(ctx context.Context, s [streamCount]*yamux.Stream, t *Terminal, run P
 	}
 	resized := make(chan Size, 1)
 	input.Go(func() { followSize(ours[0], s[control], resized) })
-	status, err := run(ctx, Streams{theirs, t != nil, resized})
+	status, err := run(ctx, Streams{Files: theirs, Terminal: t != nil, Resized: resized})
 	closeAll(theirs)
 	for _, f := range ours[1:] {
 		_ = f.SetReadDeadline(time.Now())

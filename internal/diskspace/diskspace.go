@@ -10,9 +10,8 @@ import (
 	"io/fs"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 const (
@@ -36,8 +35,7 @@ type Usage struct {
 
 // Measure returns the usage of the file system that holds dir, or that will when dir is created.
 func Measure(dir string) (Usage, error) {
-	var st unix.Statfs_t
-	err := unix.Statfs(dir, &st)
+	usage, err := statfs(dir)
 	if parent := filepath.Dir(dir); errors.Is(err, fs.ErrNotExist) && parent != dir {
 		return Measure(parent)
 	}
@@ -47,14 +45,13 @@ func Measure(dir string) (Usage, error) {
 	if err != nil {
 		return Usage{}, fmt.Errorf("cannot measure the free space of %s: %w", dir, err)
 	}
-	block := int64(st.Bsize)
-	return Usage{int64(st.Bavail) * block, int64(st.Blocks) * block, int64(st.Ffree), int64(st.Files)}, nil
+	return usage, nil
 }
 
 // IsUnmeasurable reports whether an error of statfs says nothing about the disk, because the file system
 // lacks the call or a sandbox forbids it.
 func IsUnmeasurable(err error) bool {
-	return errors.Is(err, errors.ErrUnsupported) || errors.Is(err, unix.EPERM)
+	return errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EPERM)
 }
 
 // Check returns ErrNoSpace unless size more bytes in dir leave the reserve.

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"syscall"
 )
 
 // WriteFile creates or replaces a file that only its owner can read. Readers see all of the old
@@ -26,16 +25,4 @@ func WriteFile(path string, data []byte) error {
 		return err
 	}
 	return Sync(path)
-}
-
-// LockDir waits for an exclusive lock on a directory, which lasts until release is called.
-func LockDir(dir string) (release func() error, err error) {
-	d, err := os.Open(dir)
-	if err != nil {
-		return nil, err
-	}
-	if err := syscall.Flock(int(d.Fd()), syscall.LOCK_EX); err != nil && !errors.Is(err, errors.ErrUnsupported) {
-		return nil, errors.Join(&os.PathError{Op: "lock", Path: dir, Err: err}, d.Close())
-	}
-	return d.Close, nil
 }

@@ -7,17 +7,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/supnode/supnode/internal/secret"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 var (
 	// secretName also allows the names that only containers use, such as discovery.type.
-	secretName    = regexp.MustCompile(`^\w[\w.:/@\[\]-]*$`)
-	sensitiveName = regexp.MustCompile(`(?i)PASS|SECRET|TOKEN|KEY|_PWD?$`)
-	// harmlessWord matches the products and words that only contain a sensitive one.
-	harmlessWord = regexp.MustCompile(`(?i)KEY(CLOAK|DB|STONE|SPACE|BOARD)|(^|_)(VAL|MISS|MON)KEY|PASS(BOLT|ENGER|PORT|IVE)|(^|_)(BY|COM)PASS|TOKENIZER`)
-	// settingName matches a setting that concerns a credential without being one, such as TLS_KEY_FILE.
-	settingName = regexp.MustCompile(`(?i)_(VERSION|TAG|IMAGE|PORT|HOST|DIR|PATH|FILE)$`)
+	secretName = regexp.MustCompile(`^\w[\w.:/@\[\]-]*$`)
 	// innerPassword matches the password of a URL or of a connection string such as Host=db;Password=….
 	innerPassword = regexp.MustCompile(`://[^:/@\s]*:([^/\s]+)@|(?i:\b(?:password|pwd)=)([^;&\s]+)`)
 
@@ -45,14 +41,6 @@ func FormatSecret(env map[string]string) (text []byte, err error) {
 		text = fmt.Appendf(text, "%s=\"%s\"\n", name, escaper.Replace(env[name]))
 	}
 	return text, nil
-}
-
-// Sensitive reports whether the name of a variable suggests that it holds a credential.
-func Sensitive(name string) bool {
-	if strings.HasSuffix(strings.ToUpper(name), "SECRET_PATH") { // often the secret part of a URL
-		return true
-	}
-	return sensitiveName.MatchString(harmlessWord.ReplaceAllString(name, "")) && !settingName.MatchString(name)
 }
 
 // Changed returns the names of the variables that differ between two results of FormatSecret. Those that
@@ -90,13 +78,26 @@ func Changed(before, after []byte) (names []string) {
 const minCredential = 6
 
 // Credentials returns the values of a variable that look like credentials: its whole value, or the
-// passwords in its URLs and connection strings.
+// passwords in its URLs and connection strings. It decides which variables of a Compose file become secrets, so a
+// change would restart services. Masks also use the wider search of secret.Find.
 func Credentials(name, value string) (found []string) {
-	if Sensitive(name) && len(value) >= minCredential {
+	if secret.Sensitive(name) && len(value) >= minCredential {
 		found = append(found, value)
 	}
 	for _, match := range innerPassword.FindAllStringSubmatch(value, -1) {
 		found = append(found, match[1]+match[2])
 	}
 	return found
+}
+
+// MaskSecret adds a stored secret to m, with the credentials inside it. The secret may be an env_secret, which also
+// holds settings such as "1" that cannot all be hidden.
+func MaskSecret(m *secret.Mask, text []byte) {
+	m.Add(text)
+	m.AddCredentials(secret.Find("", string(text)))
+	env, _ := ParseSecret(text)
+	for _, entry := range env {
+		name, value, _ := strings.Cut(entry, "=")
+		m.AddCredentials(append(Credentials(name, value), secret.Find(name, value)...))
+	}
 }

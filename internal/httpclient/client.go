@@ -7,7 +7,6 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -24,6 +23,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/supnode/supnode/internal/pause"
 	"github.com/supnode/supnode/internal/poll"
 )
 
@@ -164,7 +164,7 @@ type Answer struct {
 
 // Into decodes the JSON body into v.
 func (a Answer) Into(v any) error {
-	if err := json.Unmarshal(a.Body, v); err != nil {
+	if err := Decode(a.Body, v); err != nil {
 		return fmt.Errorf("decode response: %w", err)
 	}
 	return nil
@@ -394,9 +394,23 @@ func (c *Client) reportKills(h http.Header) {
 
 // untilDead returns an error when the node fails a health check, or nil when ctx is done. Requests
 // have no fixed timeout because they may wait for slow children, so this detects a paused node.
+//
+// A check also times out if this process is stalled, by an overloaded host or by Ctrl-Z. Such a check is repeated.
 func (c *Client) untilDead(ctx context.Context, addr string) error {
+	const maxRepeats = 5
+	clock := pause.Start(func() bool { return false })
+	defer clock.Close()
+	repeats := 0
 	for range poll.Every(ctx, c.healthInterval) {
-		if !c.healthy(ctx, addr, c.healthInterval) && ctx.Err() == nil {
+		stalledBefore := time.Since(clock.Time())
+		healthy := c.healthy(ctx, addr, c.healthInterval)
+		stalled := time.Since(clock.Time()) - stalledBefore
+		switch {
+		case healthy || ctx.Err() != nil:
+			repeats = 0
+		case stalled > c.healthInterval/4 && repeats < maxRepeats:
+			repeats++
+		default:
 			return errors.New("the node accepts connections but does not respond, even to /healthz")
 		}
 	}

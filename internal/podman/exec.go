@@ -14,8 +14,9 @@ var ErrNotRunning = errors.New("the container is not running")
 // Process is a program to run in a container. It gets the user, directory, variables, capabilities
 // and limits of the container's own program.
 type Process struct {
-	Args []string // the program is looked up in the container's PATH
-	Env  []string // NAME=VALUE; these override the container's variables
+	Args   []string // the program is looked up in the container's PATH
+	Env    []string // NAME=VALUE; these override the container's variables
+	SetPWD bool     // sets PWD to the working directory
 
 	// The streams may be nil. As in package exec, Stdout and Stderr may be the same writer.
 	Stdin          io.Reader

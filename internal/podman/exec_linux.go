@@ -156,6 +156,10 @@ func (p Process) writeSpec(configFile string) (*os.File, error) {
 	if err = cmp.Or(err, json.Unmarshal(text, &config), json.Unmarshal(config.Process["env"], &env)); err != nil {
 		return nil, fmt.Errorf("cannot read the container's configuration: %w", err)
 	}
+	var dir string
+	if p.SetPWD && json.Unmarshal(config.Process["cwd"], &dir) == nil {
+		env = append(env, "PWD="+dir)
+	}
 	for name, value := range map[string]any{"args": p.Args, "env": append(env, p.Env...), "terminal": p.Terminal != nil} {
 		config.Process[name], _ = json.Marshal(value) // strings always encode
 	}

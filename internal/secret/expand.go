@@ -7,8 +7,11 @@ import (
 	"strings"
 )
 
-// maxExpanded is Linux's limit on the size of one variable.
+// maxExpanded is Linux's limit on the size of one variable or argument.
 const maxExpanded = 128 << 10
+
+// maxArgs is the most that Linux allows for all arguments together.
+const maxArgs = 6 << 20
 
 // urlValue matches the user and password of a URL, or a parameter of its query.
 var urlValue = regexp.MustCompile(`://[^/?\s]*@|[?&][\w.-]+=[^&\s]*`)
@@ -60,4 +63,25 @@ func ExpandArgs(args []string, values map[string]string) (expanded []string) {
 		expanded = append(expanded, references.Replace(arg))
 	}
 	return expanded
+}
+
+// CheckArgs returns an error if the result of ExpandArgs would be too large for any program.
+func CheckArgs(args []string, values map[string]string) error {
+	var total int64
+	for _, arg := range args {
+		size := int64(len(arg))
+		for name, value := range values {
+			reference := ArgReference(name)
+			size += int64(strings.Count(arg, reference)) * int64(len(value)-len(reference))
+		}
+		total += size
+		switch {
+		case len(values) == 0:
+		case size > maxExpanded:
+			return fmt.Errorf("an argument exceeds %d KiB with its secrets; deliver them with files", maxExpanded>>10)
+		case total > maxArgs:
+			return fmt.Errorf("the arguments exceed %d MiB with their secrets; deliver them with files", maxArgs>>20)
+		}
+	}
+	return nil
 }

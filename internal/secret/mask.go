@@ -1,6 +1,12 @@
 package secret
 
-import "bytes"
+import (
+	"bytes"
+	"encoding/json"
+	"net/url"
+	"slices"
+	"strconv"
+)
 
 // Redacted takes the place of a value.
 const Redacted = "[redacted]"
@@ -23,6 +29,45 @@ func (m *Mask) Add(value []byte) {
 		m.values = append(m.values, onTerminal)
 	}
 	m.longest = max(m.longest, len(onTerminal))
+}
+
+// AddCredentials hides values also in the forms that they take inside and outside of URLs and quoted strings.
+func (m *Mask) AddCredentials(values []string) {
+	var forms []string
+	for _, value := range distinct(values) {
+		decoded, _ := url.PathUnescape(value) // empty unless it is a valid encoding
+		inQuery, _ := url.QueryUnescape(value)
+		for _, plain := range distinct([]string{value, decoded, inQuery}) {
+			quoted := strconv.Quote(plain)
+			inJSON, _ := json.Marshal(plain) // a string always encodes
+			forms = append(forms, plain, Escape(plain), url.QueryEscape(plain), url.User(plain).String(),
+				quoted[1:len(quoted)-1], string(inJSON[1:len(inJSON)-1]))
+		}
+	}
+	for _, form := range distinct(forms) {
+		m.Add([]byte(form))
+	}
+}
+
+// ApplyCut is Apply for a text that a limit has cut at its beginning or its end. It also hides the piece of a value
+// that remains there.
+func (m Mask) ApplyCut(text string) string {
+	raw := []byte(text)
+	wider := Mask{values: slices.Clone(m.values)}
+	for _, value := range m.values {
+		var head, tail []byte
+		for n := minPassword; n < len(value) && n <= len(raw); n++ {
+			if bytes.HasSuffix(value, raw[:n]) {
+				head = raw[:n]
+			}
+			if bytes.HasSuffix(raw, value[:n]) {
+				tail = value[:n]
+			}
+		}
+		wider.Add(head)
+		wider.Add(tail)
+	}
+	return wider.Apply(text)
 }
 
 // Longest returns the length of the longest value.

@@ -15,6 +15,7 @@ const (
 	MissingBundle Kind = "missing_bundle" // a bundle has yet to be uploaded
 	DataLoss      Kind = "data_loss"      // retained checkpoints or a container's data would be deleted or left behind
 	NewVolume     Kind = "new_volume"     // a named volume does not exist yet
+	SharedVolume  Kind = "shared_volume"  // a child would start on a volume that a one-off command is using
 	Drift         Kind = "drift"          // the supervisor would still differ from its manifest
 	Count         Kind = "count"          // a rollback would change the count of a replica set
 	Unknown       Kind = "unknown"        // the leader runs an earlier release, which reports no kinds

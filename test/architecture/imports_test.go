@@ -59,7 +59,7 @@ var layers = [][]string{
 	{"internal/health"},
 	{"supervisor", "internal/alarm", "internal/loopback"},
 	{"actor/ref", "actor/internal", "format", "internal"},
-	{"internal/poll", "internal/bubble"},
+	{"internal/poll", "internal/bubble", "internal/secret"},
 }
 
 // level returns the layer of a package. The longest matching prefix wins.

@@ -16,7 +16,6 @@ import (
 	"github.com/supnode/supnode/cli/internal/compose/cause"
 	"github.com/supnode/supnode/cli/internal/compose/keys"
 	"github.com/supnode/supnode/internal/bundle"
-	"github.com/supnode/supnode/internal/secret"
 	"github.com/supnode/supnode/internal/yamlfile"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -52,6 +51,7 @@ type Result struct {
 	// Unresolved lists the images whose volumes and health checks are not in Known.
 	Unresolved []sup.Image
 	Causes     []cause.Cause
+	Variables  map[string]string // of .env and the shell
 
 	services []*service // in the order of the manifest
 	sources  *sources
@@ -61,7 +61,6 @@ type Result struct {
 type Check struct {
 	Command        []string
 	UnhealthyAfter time.Duration // when Compose would report the service as unhealthy
-	Mask           secret.Mask   // for its output
 }
 
 // converter holds the state of one conversion.
@@ -93,7 +92,8 @@ func (p *Project) Convert(known Known) (*Result, error) {
 
 func (p *Project) convert(known Known, unfit map[string]error) (*Result, error) {
 	c := &converter{Project: p, known: known, unfit: unfit, byName: map[string]*service{}, origins: map[string]string{}, warned: map[string]bool{}}
-	c.Result = Result{Name: p.config.Name, Secrets: map[string]sup.SecretValue{}, Checks: map[sup.ChildID]Check{}, sources: p.sources}
+	c.Result = Result{Name: p.config.Name, Variables: p.config.Environment,
+		Secrets: map[string]sup.SecretValue{}, Checks: map[sup.ChildID]Check{}, sources: p.sources}
 	if current, chosen := withoutAccept(p.model[extension])["compose"].(bool); chosen {
 		c.known.Legacy = !current
 	} else if known.Legacy {

@@ -117,5 +117,5 @@ func (s *service) convertHealthcheck(h types.HealthCheckConfig) {
 		{"timeout", check.Timeout}, {"recheck", check.Interval}, {"failures", check.Failures},
 	}...))
 	unhealthyAfter := or(h.StartPeriod, check.InitialDelay) + sup.Duration(check.Failures)*check.Interval + check.Timeout
-	s.Checks[sup.ChildID(s.Name)] = Check{check.Command, unhealthyAfter.Std(), s.credentials.Mask()}
+	s.Checks[sup.ChildID(s.Name)] = Check{check.Command, unhealthyAfter.Std()}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/compose/argsecrets"
 	"github.com/supnode/supnode/cli/internal/compose/cause"
 	"github.com/supnode/supnode/cli/internal/compose/keys"
-	"github.com/supnode/supnode/internal/envfile"
+	"github.com/supnode/supnode/internal/secret"
 )
 
 // checkUnset refuses unset variables. Compose makes them empty, which would deploy an empty password
@@ -27,7 +27,7 @@ func (c *converter) checkUnset(scalars []entry) {
 				continue
 			case c.envAdvice != "":
 				c.refuseOnce(c.at(), "%s", c.envAdvice)
-			case !u.Required && (len(c.envFiles) > 0 || !envfile.Sensitive(name)): // otherwise .env is probably missing
+			case !u.Required && (len(c.envFiles) > 0 || !secret.Sensitive(name)): // otherwise .env is probably missing
 				c.Causes = append(c.Causes, cause.Cause{Kind: cause.Unset, Subject: name})
 			}
 			if why := u.Unset[name]; why != "" {

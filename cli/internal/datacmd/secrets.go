@@ -177,7 +177,7 @@ func (c *command) failedUsers(ctx context.Context, secret supervisor.SecretInfo)
 		}
 		uses := slices.ContainsFunc(secret.Users, func(user string) bool { return strings.HasPrefix(user, string(s.Name)+"/") })
 		if _, nested := s.Name.Parent(); !nested { // the children of a stopped tree are not listed as users
-			export, err := session.Fetch(ctx, c.Session, func(cl *api.Client, ctx context.Context) (supervisor.Export, error) { return cl.Export(ctx, s.Name, 0) })
+			export, err := session.Fetch(ctx, c.Session, session.InspectManifest(s.Name))
 			if err != nil && !session.FailedWith(err, supervisor.CodeNotRetained) {
 				errs = append(errs, fmt.Errorf("check whether the stopped supervisor %s uses secret %s: %w", s.Name, secret.Name, err))
 			}

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/supnode/supnode/cli/eventline"
+	"github.com/supnode/supnode/cli/internal/compose/masks"
 	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/rollout"
 	"github.com/supnode/supnode/cli/internal/session"
@@ -191,6 +192,7 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 			return err
 		}
 		if f.project != nil {
+			c.Hide(masks.Renamed(f.project.Result))
 			if err := c.resolveSecrets(ctx, cl, &files[i], false); err != nil {
 				return err
 			}

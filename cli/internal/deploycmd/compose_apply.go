@@ -16,6 +16,7 @@ import (
 
 	"github.com/supnode/supnode/cli/eventline"
 	"github.com/supnode/supnode/cli/internal/compose"
+	"github.com/supnode/supnode/cli/internal/compose/masks"
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/cli/internal/upload"
 	api "github.com/supnode/supnode/client"
@@ -25,6 +26,7 @@ import (
 	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/internal/poll"
+	"github.com/supnode/supnode/internal/secret"
 	"github.com/supnode/supnode/internal/yamlfile"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -198,11 +200,7 @@ func (c *command) volumesOf(ctx context.Context, project supervisor.Name) (names
 
 // deployedUploads returns the targets at which each service of a running or stopped project mounts an upload.
 func (c *command) deployedUploads(ctx context.Context, project supervisor.Name) (map[string][]string, error) {
-	cl, err := c.Client()
-	if err != nil {
-		return nil, err
-	}
-	export, err := cl.Export(ctx, project, 0)
+	export, err := session.Fetch(ctx, c.Session, session.InspectManifest(project))
 	if session.FailedWith(err, supervisor.CodeNotRetained) {
 		return nil, nil
 	} else if err != nil {
@@ -288,7 +286,7 @@ func (c *command) watchHealth(ctx context.Context, f *applied) (_ context.Contex
 				case since[start].IsZero():
 					since[start] = time.Now()
 				case time.Since(since[start]) > check.UnhealthyAfter:
-					failure, err := c.runCheck(ctx, session.ChildKey(f.Supervisor, string(ch.ID)), check)
+					failure, err := c.runCheck(ctx, session.ChildKey(f.Supervisor, string(ch.ID)), check, masks.ForProject(f.project.Result))
 					if err != nil && time.Since(since[start]) > check.UnhealthyAfter+launchAllowance {
 						failure = fmt.Sprintf("its health check cannot be shown (%s)", err)
 					}
@@ -322,7 +320,7 @@ func (c *command) explainUnhealthy(ctx context.Context, f *applied, e unhealthyE
 
 // runCheck runs a health check once more, because the node reports its output only every 30 seconds.
 // failure is empty if the check passes.
-func (c *command) runCheck(ctx context.Context, k supervisor.Key, check compose.Check) (failure string, err error) {
+func (c *command) runCheck(ctx context.Context, k supervisor.Key, check compose.Check, mask secret.Mask) (failure string, err error) {
 	const timeout = 30 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -335,7 +333,7 @@ func (c *command) runCheck(ctx context.Context, k supervisor.Key, check compose.
 	if err != nil || status == 0 {
 		return "", err
 	}
-	return fmt.Sprintf("its health check exits with status %d and prints %.512q", status, strings.TrimSpace(check.Mask.Apply(string(out)))), nil
+	return fmt.Sprintf("its health check exits with status %d and prints %.512q", status, strings.TrimSpace(mask.Apply(string(out)))), nil
 }
 
 // prefixWriter keeps the beginning of what is written to it.

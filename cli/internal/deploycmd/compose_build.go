@@ -14,7 +14,6 @@ import (
 	"github.com/supnode/supnode/cli/internal/compose"
 	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/session"
-	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -53,9 +52,7 @@ func (c *command) resolveBuilds(ctx context.Context, f *applied) error {
 
 // recordedArchives returns the uploaded images in a supervisor's current manifest.
 func (c *command) recordedArchives(ctx context.Context, name supervisor.Name) (map[supervisor.ChildID]supervisor.Image, error) {
-	export, err := session.Fetch(ctx, c.Session, func(cl *api.Client, ctx context.Context) (supervisor.Export, error) {
-		return cl.Export(ctx, name, 0)
-	})
+	export, err := session.Fetch(ctx, c.Session, session.InspectManifest(name))
 	if err != nil && !session.FailedWith(err, supervisor.CodeSupervisorNotFound, supervisor.CodeNotRetained, supervisor.CodeSupervisorStopped) {
 		return nil, err
 	}

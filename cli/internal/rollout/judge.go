@@ -85,7 +85,7 @@ func (d *Deploy) judgeOthers(ctx context.Context, w *window, isRetry bool) error
 		case isRetry && hasOnlyShortRuns(exit, w.length) && !predatesResume(ch, s, history()):
 			unproven.add(path)
 		case exit.Reason != supervisor.ExitNormal || exit.LongestRun.Std() < w.length: // otherwise it exits by design
-			fmt.Fprintf(w.sess.Err, "warning: %s, which this request has not changed, is failing: %s; see supnode logs %[1]s\n", path, exitCause(exit))
+			w.sess.Notef("warning: %s, which this request has not changed, is failing: %s; see supnode logs %[1]s\n", path, exitCause(exit))
 		}
 	}
 	retrial := newWindow(w.sess, w.length)

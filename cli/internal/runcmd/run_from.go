@@ -19,6 +19,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/upload"
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -36,13 +37,16 @@ var (
 // runFrom runs a command once with the spec of the child at path, and then removes it.
 func (c *command) runFrom(ctx context.Context, f *childFlags, streams jobStreams, path string, command []string) error {
 	top, _, _ := strings.Cut(path, "/")
-	export, err := session.Fetch(ctx, c.Session, func(cl *api.Client, ctx context.Context) (supervisor.Export, error) {
-		return cl.Export(ctx, supervisor.Name(top), 0)
-	})
+	export, err := session.Send(ctx, c.Session, session.InspectManifest(supervisor.Name(top)))
 	if err != nil {
 		return err
 	}
-	parent, source, err := declaredChild(&export.Manifest, path)
+	var manifest supervisor.Spec
+	unknown, err := httpclient.DecodeSpec(export.Pages[0].Body, &manifest)
+	if err != nil {
+		return fmt.Errorf("decode response: %w", err)
+	}
+	parent, source, err := declaredChild(&manifest, unknown, path)
 	if err != nil {
 		return err
 	}
@@ -50,7 +54,7 @@ func (c *command) runFrom(ctx context.Context, f *childFlags, streams jobStreams
 	if err != nil {
 		return err
 	}
-	isService, first := export.Manifest.Compose && usual.Image != "", append(usual.Args, "CMD")[0]
+	isService, first := manifest.Compose && usual.Image != "", append(usual.Args, "CMD")[0]
 	switch {
 	case len(command) == 0 && !isService:
 		return session.Usagef("expected -- and the command; only a Compose service can run without one")
@@ -114,13 +118,15 @@ func (c *command) siblingSpec(ctx context.Context, f *childFlags, command []stri
 	return f.body(command)
 }
 
-// declaredChild finds a child or set in the current manifest, whether or not it runs, and its supervisor.
-func declaredChild(manifest *supervisor.Spec, path string) (sup string, child supervisor.ChildSpec, err error) {
+// declaredChild finds a child or set in the current manifest, whether or not it runs, and its supervisor. It
+// fails if a one-off command might have to inherit a setting at one of the unknown locations.
+func declaredChild(manifest *supervisor.Spec, unknown []string, path string) (sup string, child supervisor.ChildSpec, err error) {
 	ids := strings.Split(path, "/")
 	child.Supervisor = manifest
 	if len(ids) == 1 && len(manifest.Children) == 1 {
 		ids = append(ids, string(manifest.Children[0].ID))
 	}
+	var parentAt, childAt, selectorAt string
 	for _, id := range ids[1:] {
 		parent := cmp.Or(child.Supervisor, new(supervisor.Spec))
 		i := slices.IndexFunc(parent.Children, func(s supervisor.ChildSpec) bool { return string(s.ID) == id })
@@ -128,12 +134,21 @@ func declaredChild(manifest *supervisor.Spec, path string) (sup string, child su
 			return "", child, fmt.Errorf("the manifest of %s has no child or replica set %s", ids[0], path)
 		}
 		child = parent.Children[i]
+		childAt, selectorAt = fmt.Sprintf("%schildren[%d].", parentAt, i), ""
 		if child.Selector == nil {
-			child.Selector = parent.Selector
+			child.Selector, selectorAt = parent.Selector, parentAt+"selector"
 		}
+		parentAt = childAt + "supervisor."
 	}
 	if child.Behavior != supervisor.ExecBehavior {
 		return "", child, session.Usagef("%s is not a command; use --from SUP/CHILD", path)
+	}
+	for _, location := range unknown {
+		field, inChild := strings.CutPrefix(location, childAt)
+		isNested := strings.Contains(field, ".") // as in a route, which is not inherited
+		if inChild && !isNested || location == selectorAt {
+			return "", child, httpclient.NeedsNewerClient(manifest.Name, location)
+		}
 	}
 	return strings.Join(ids[:len(ids)-1], "/"), child, nil
 }
@@ -142,7 +157,7 @@ func declaredChild(manifest *supervisor.Spec, path string) (sup string, child su
 func (f *childFlags) inherit(source supervisor.ChildSpec) (supervisor.ExecArgs, error) {
 	command, wrong := supervisor.ParseExecArgs(source.SpawnArgs())
 	if len(wrong) > 0 { // the cluster may be newer than this program
-		return command, fmt.Errorf("cannot read the spec of %s: %s: %s", source.ID, wrong[0].Location, wrong[0].Message)
+		return command, fmt.Errorf("cannot read the spec of %s: %s: %s; upgrade to a newer client", source.ID, wrong[0].Location, wrong[0].Message)
 	}
 	delete(command.Env, "SUPNODE_HOST_PORT") // no port is mapped
 	var spec, exec map[string]json.RawMessage

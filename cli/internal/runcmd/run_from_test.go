@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/cli/internal/session"
+	"github.com/supnode/supnode/supervisor"
 )
 
 func TestJobOfARemovedSupervisorCountsAsRemoved(t *testing.T) {
@@ -23,6 +24,20 @@ func TestJobOfARemovedSupervisorCountsAsRemoved(t *testing.T) {
 	for _, sibling := range []bool{false, true} {
 		if err := c.removeJob(t.Context(), job{session.ChildKey("shop", "run"), sibling}); err != nil {
 			t.Errorf("sibling is %t: %v", sibling, err)
+		}
+	}
+}
+
+func TestOneOffCommandLosesNoUnknownSetting(t *testing.T) {
+	inner := supervisor.Spec{Children: []supervisor.ChildSpec{{ID: "db"}, {ID: "web", Behavior: supervisor.ExecBehavior}}}
+	manifest := supervisor.Spec{Children: []supervisor.ChildSpec{{ID: "tier", Supervisor: &inner}}}
+	for location, refused := range map[string]bool{
+		"selector": true, "children[1].selector": true, "children[1].later": true,
+		"later": false, "children[0].later": false, "children[1].route.later": false,
+	} {
+		_, _, err := declaredChild(&manifest, []string{"children[0].supervisor." + location}, "shop/tier/web")
+		if (err != nil) != refused {
+			t.Errorf("%s: got %v", location, err)
 		}
 	}
 }

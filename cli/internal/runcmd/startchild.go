@@ -17,6 +17,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/cli/internal/upload"
 	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/selectorkind"
 	"github.com/supnode/supnode/internal/yamlfile"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -34,7 +35,7 @@ func describeChild(cmd *cobra.Command, but ...string) *childFlags {
 	cmd.Flags().SetNormalizeFunc(shortScheduleFlags)
 	f.spec.flags(cmd, reflect.TypeFor[supervisor.ChildSpec](), append(but, "args", "count", "per_node", "one_off", "selector", "supervisor", "-", "")...)
 	f.exec.flags(cmd, reflect.TypeFor[supervisor.ExecArgs](), "command", "args", "attach", "terminal", "replaces")
-	cmd.Flags().StringVar(&f.selector, "selector", "", "local_first, round_robin, least_loaded, random, spread, or JSON: {\"custom\": NAME} (default: the supervisor's)")
+	cmd.Flags().StringVar(&f.selector, "selector", "", strings.Join(selectorkind.Simple, ", ")+", or JSON: {\"custom\": NAME} (default: the supervisor's)")
 	cmd.Flags().StringVar(&f.entrypoint, "entrypoint", "", "with --image, the program that replaces the image's entrypoint")
 	cmd.Flags().StringVar(&f.pin, "node", "", "pin the child to this node")
 	return f

@@ -125,7 +125,14 @@ func (s *Session) warnOfOrphans(ans httpclient.Answer) {
 func (s *Session) Notef(format string, args ...any) {
 	s.noteLock.Lock()
 	defer s.noteLock.Unlock()
-	fmt.Fprintf(s.Err, format, args...)
+	fmt.Fprint(s.Err, s.mask.Apply(fmt.Sprintf(format, args...)))
+}
+
+// Hide masks credentials in later notes and in the final error, which can quote a program.
+func (s *Session) Hide(credentials []string) {
+	s.noteLock.Lock()
+	defer s.noteLock.Unlock()
+	s.mask.AddCredentials(credentials)
 }
 
 // warnOfKill tells the user that a child could not finish its work.

@@ -21,18 +21,22 @@ import (
 
 // Finish prints the error, if any, of the command line args, and returns the exit status.
 func (s *Session) Finish(err error, args []string, program string) int {
+	var report strings.Builder
 	switch {
 	case err == nil || errors.As(err, new(ProgramStatus)):
 	case wantsJSON(args):
-		printJSONError(s.Err, err)
+		printJSONError(&report, err)
 	default:
-		PrintError(s.Err, err)
+		PrintError(&report, err)
 		if s.usedContext != "" && (errors.As(err, new(*net.OpError)) || httpclient.Untrusted(err) || FailedWith(err, "unauthorized")) {
-			fmt.Fprintf(s.Err, "This command used the context %q; see %s context list.\n", s.usedContext, program)
+			fmt.Fprintf(&report, "This command used the context %q; see %s context list.\n", s.usedContext, program)
 		}
 		if NeedsUpgrade(err) {
-			fmt.Fprintln(s.Err, upgradeHint(err))
+			fmt.Fprintln(&report, upgradeHint(err))
 		}
+	}
+	if report.Len() > 0 {
+		s.Notef("%s", &report)
 	}
 	return exitStatus(err)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/internal/mux"
 	"github.com/supnode/supnode/internal/poll"
+	"github.com/supnode/supnode/internal/reqctx"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -30,6 +31,13 @@ func With[A, T any](method func(*api.Client, context.Context, A) (T, error), arg
 // Action binds the argument of a method that returns only an error.
 func Action[A any](method func(*api.Client, context.Context, A) error, arg A) Operation[any] {
 	return func(cl *api.Client, ctx context.Context) (any, error) { return nil, method(cl, ctx, arg) }
+}
+
+// InspectManifest reads a supervisor's current manifest without the settings that this release does not know.
+func InspectManifest(n supervisor.Name) Operation[supervisor.Export] {
+	return func(cl *api.Client, ctx context.Context) (supervisor.Export, error) {
+		return cl.Export(reqctx.WithPartialManifest(ctx), n, 0)
+	}
 }
 
 // Fetch returns the typed result of op.

@@ -20,6 +20,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/provision"
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/secret"
 )
 
 // IO holds a command's standard streams.
@@ -57,7 +58,8 @@ type Session struct {
 	context string
 	output  string
 
-	noteLock sync.Mutex // see Notef
+	noteLock sync.Mutex  // see Notef
+	mask     secret.Mask // see Hide; guarded by noteLock
 
 	connectOnce sync.Once
 	api         *api.Client

@@ -29,6 +29,7 @@ func (r *Runner) Exec(ctx context.Context, k sup.Key, inc sup.Incarnation, q con
 	defer cancel(nil)
 	g := &guest{cancel: cancel, done: make(chan struct{})}
 	var t *task
+	refusal := errNotRunning
 	// Runs a program in the container; nil for a command on the host.
 	var enter func(context.Context, podman.Process) (int, error)
 	r.inLoop(func() {
@@ -36,20 +37,28 @@ func (r *Runner) Exec(ctx context.Context, k sup.Key, inc sup.Incarnation, q con
 		if found == nil || found.phase != phaseRunning || found.launching() || r.loop.freezing {
 			return
 		}
+		argSecrets := found.program.argSecrets(found.spawn.Secrets)
+		if err := secret.CheckArgs(q.Command, argSecrets); err != nil {
+			refusal = console.StartError(err.Error())
+			return
+		}
 		r.interruptPause(found, "was entered with exec")
 		t, g.number = found, r.loop.nextNumber()
 		r.loop.guests[g.number] = g
 		// The CLI's `supnode apply` runs a slow health check again through Exec, to show its output. The
 		// arguments of such a check can refer to the command's arg_secrets.
-		q.Command = secret.ExpandArgs(q.Command, t.program.argSecrets(t.spawn.Secrets))
+		q.Command = secret.ExpandArgs(q.Command, argSecrets)
 		if t.isContainer() {
 			enter = t.prepareExec()
 		}
 	})
 	if t == nil {
-		return 0, errNotRunning
+		return 0, refusal
 	}
 	defer r.inLoop(func() { delete(r.loop.guests, g.number) })
+	if s.Mask != nil {
+		*s.Mask = t.mask()
+	}
 	var env []string
 	if q.Terminal != nil && q.Terminal.Type != "" {
 		env = []string{"TERM=" + q.Terminal.Type}
@@ -58,11 +67,14 @@ func (r *Runner) Exec(ctx context.Context, k sup.Key, inc sup.Incarnation, q con
 		env = append(env, "TMPDIR="+q.TempDir)
 	}
 	if enter == nil {
+		if q.SetPWD {
+			env = append(env, "PWD="+filepath.Join("/", t.program.Dir))
+		}
 		status, err = r.execOnHost(ctx, t, g, q.Command, env, s)
 	} else if s.Terminal {
 		status, err = enter(ctx, podman.Process{Args: q.Command, Env: env, Terminal: s.Files[0], Resized: s.Resized})
 	} else {
-		status, err = enter(ctx, podman.Process{Args: q.Command, Env: env, Pipes: s.Files[:]})
+		status, err = enter(ctx, podman.Process{Args: q.Command, Env: env, SetPWD: q.SetPWD, Pipes: s.Files[:]})
 	}
 	switch {
 	case ctx.Err() != nil:
@@ -70,9 +82,9 @@ func (r *Runner) Exec(ctx context.Context, k sup.Key, inc sup.Incarnation, q con
 	case enter != nil && (err != nil || status == 128+int(unix.SIGKILL)) && r.containerEnded(t):
 		return status, errChildEnded
 	case errors.As(err, new(console.StartError)):
-		return status, console.StartError(t.spawn.Mask().Apply(err.Error()))
+		return status, console.StartError(t.mask().Apply(err.Error()))
 	case err != nil:
-		return status, errors.New(t.spawn.Mask().Apply(err.Error()))
+		return status, errors.New(t.mask().Apply(err.Error()))
 	}
 	return status, nil
 }
@@ -81,6 +93,9 @@ func (r *Runner) execOnHost(ctx context.Context, t *task, g *guest, command, env
 	spawn, err := t.guestSpawn(r.config, command, env)
 	if err != nil {
 		return 0, console.StartError(err.Error())
+	}
+	if s.Mask != nil { // the guest gets the current content of an env_file
+		*s.Mask = newCredentials(t.spawn.Spawn, append(secret.FindAll(spawn.Env), t.credentials.values...)).mask
 	}
 	err = errNotRunning
 	r.inLoop(func() {

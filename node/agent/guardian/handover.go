@@ -173,7 +173,7 @@ func (r *Runner) warnForbidden(running []*task) {
 		}
 		if err := r.startable(t.spawn.Args); err != nil {
 			r.config.Logger.Warn("command keeps running, but the new config would not let it start again",
-				"child", t.spawn.Key.String(), "reason", t.spawn.Mask().Apply(err.Error()))
+				"child", t.spawn.Key.String(), "reason", t.mask().Apply(err.Error()))
 		}
 	}
 }

@@ -65,6 +65,7 @@ func TestEveryTaskFieldIsSavedOrTransient(t *testing.T) {
 		{reflect.TypeFor[killState](), ofTask, "failureCause"}, // the agent then reports a general cause
 		// Freeze waits until an exit is reported.
 		{reflect.TypeFor[exitState](), ofTask, "runTime leftProcesses waited overdue status fenced cleanedUp limitHit tail"},
+		{reflect.TypeFor[credentials](), []any{savedCredentials{}}, "mask"},
 		{reflect.TypeFor[notifyState](), []any{savedNotify{}}, "timer"},
 		{reflect.TypeFor[readiness](), []any{savedReadiness{}}, "spec timer conflict"},
 		{reflect.TypeFor[probeSchedule](), []any{savedSchedule{}}, "spec oneTimeout seq underway abandoned repeat timeoutAt probe"},

@@ -46,6 +46,7 @@ func (r *Runner) restore(s *savedTask, h *inplace.Handover, gap int64) error {
 	}
 	t.phase, t.number = phaseRunning, p.Number
 	t.filesDir = p.Files
+	t.restoreCredentials(p.Credentials)
 	t.cgroup = p.Cgroup.Restore(h, r.config.Logger)
 	t.start = startState{
 		request:  wire.Spawn{Path: p.Path, Dir: p.Dir},
@@ -113,12 +114,12 @@ func (r *Runner) restoreDescriptors(t *task, p *savedProcess, h *inplace.Handove
 	log := logstore.OpenWriter(r.logs, t.spawn.Key)
 	// Only the command has the write end, hence -1. If it has closed its output, an empty pipe stands in.
 	if pipe := h.TakeFile(p.Output, "output"); pipe != nil {
-		t.output = outputFrom(pipe, -1, log, t.spawn.Mask())
-	} else if t.output, err = newOutput(log, t.spawn.Mask()); err != nil {
+		t.output = outputFrom(pipe, -1, log, t.mask())
+	} else if t.output, err = newOutput(log, t.mask()); err != nil {
 		return err
 	}
 	if pipe := h.TakeFile(p.Stderr, "stderr"); pipe != nil {
-		t.output.stderr = outputFrom(pipe, -1, noLog{t.output}, t.spawn.Mask())
+		t.output.stderr = outputFrom(pipe, -1, noLog{t.output}, t.mask())
 	}
 	t.output.closeWriteEnd()
 	t.output.tail.restore(p.Tail)

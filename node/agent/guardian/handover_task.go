@@ -47,6 +47,7 @@ type savedProcess struct {
 	Output      inplace.FD   // 0 if the command has closed its output
 	Stderr      inplace.FD   `cbor:",omitempty"` // the same, for a command with attach
 	Tail        []byte
+	Credentials *savedCredentials `cbor:",omitempty"`
 	Signals     []unix.Signal
 
 	SlowAt                               agent.Instant
@@ -103,7 +104,7 @@ func (t *task) save(h *inplace.Handover) (savedTask, error) {
 	n := t.notify
 	p := &savedProcess{
 		Number: t.number, Program: encoded, Files: t.filesDir, Cgroup: t.cgroup.Save(h), Tail: t.output.tail.save(),
-		Path: t.start.request.Path, Dir: t.start.request.Dir,
+		Path: t.start.request.Path, Dir: t.start.request.Dir, Credentials: t.credentials.save(),
 		SlowAt: t.start.deadline, TooSlow: t.start.timedOut, IsReady: t.start.conditionMet,
 		PID: t.process.pid, Mark: t.process.mark, Ran: t.process.runTime(),
 		Signals: t.process.signals, Escaped: t.process.escaped, Suspended: t.process.suspended,

@@ -26,7 +26,7 @@ type failedRun struct {
 	excerpt string
 }
 
-// record replaces the last failure of a command. tail is nil if the command never ran.
+// record replaces the last failure of a command. tail is nil if there is no output to show.
 func (f *failedRuns) record(k sup.Key, tail *outputTail) {
 	run := failedRun{key: k, ended: time.Now()}
 	if tail != nil {

@@ -126,7 +126,7 @@ func (r *Runner) finish(t *task, e agent.Ended) {
 	r.mu.Unlock()
 	r.releaseContainer(t.spawn, t.program)
 	if e.Reason == sup.ExitError || e.Reason == sup.ExitNormal && !t.spawn.MayEnd {
-		r.failedRuns.record(t.spawn.Key, t.exit.tail)
+		r.failedRuns.record(t.spawn.Key, t.excerptSource())
 	}
 	r.sink(e)
 }

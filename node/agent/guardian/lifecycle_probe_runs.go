@@ -59,7 +59,7 @@ func (r *Runner) runNetworkProbe(p *probe) {
 // runProbe asks the guardian to run a command probe.
 func (r *Runner) runProbe(p *probe) {
 	var err error
-	if p.output, err = newOutput(noLog{io.Discard}, p.task.spawn.Mask()); err != nil {
+	if p.output, err = newOutput(noLog{io.Discard}, p.task.mask()); err != nil {
 		r.queueCommandResult(p, err.Error())
 		return
 	}
@@ -83,7 +83,7 @@ func (r *Runner) runContainerProbe(p *probe) {
 	if p.checksReadiness {
 		what = "ready"
 	}
-	tail := &outputTail{mask: p.task.spawn.Mask()}
+	tail := &outputTail{mask: p.task.mask()}
 	process := podman.Process{Args: p.schedule.spec.Command, Env: []string{envProbe + "=" + what}, Stdout: tail, Stderr: tail}
 	ctx, cancel := context.WithCancel(r.probeContext(p.task))
 	p.cancel = cancel

@@ -56,9 +56,9 @@ func (r *Runner) onPrepared(p preparedTask) {
 	case t.phase != phasePreparing: // it was stopped meanwhile
 		r.discard(p)
 	case p.err != nil:
-		t.program = p.program
+		t.program, t.credentials = p.program, p.credentials
 		r.discard(p)
-		r.finish(t, t.initFailed(t.spawn.Mask().Apply(p.err.Error())))
+		r.finish(t, t.initFailed(t.mask().Apply(p.err.Error())))
 	default:
 		t.phase = phaseQueued
 		t.resources = p.resources

@@ -76,7 +76,7 @@ func (r *Runner) reportSurvivors(t *task, reason sup.ExitReason) string {
 	slices.Sort(names)
 	names = slices.Compact(names)
 	// A process chooses its own name, which ends up in an HTTP header.
-	list := strings.Map(printableASCII, t.spawn.Mask().Apply(strings.Join(names, ", ")))
+	list := strings.Map(printableASCII, t.mask().Apply(strings.Join(names, ", ")))
 	r.config.Logger.Warn("a stop killed leftover processes; if a script starts the program, start it with exec; "+
 		"to avoid a wait for them, set stop_signal_to: main",
 		"child", t.spawn.Key.String(), "processes", list)

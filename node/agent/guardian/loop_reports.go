@@ -93,7 +93,7 @@ func (r *Runner) onNotified(t *task, n *wire.Notification) {
 		t.start.conditionMet = true
 	}
 	if n.Status != nil {
-		s.status = t.spawn.Mask().Apply(*n.Status)
+		s.status = t.maskStatus(*n.Status)
 	}
 	r.mu.Unlock()
 	if n.Errno != nil {

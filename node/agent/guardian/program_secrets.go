@@ -82,14 +82,20 @@ func (p Program) withArgSecrets(secrets []lease.Secret) (Program, error) {
 			return p, fmt.Errorf("secret %q is missing or contains a NUL byte, which an argument cannot hold; put another value", stored)
 		}
 	}
-	p.Args = secret.ExpandArgs(p.Args, values)
+	commands := []*[]string{&p.Args}
 	if p.Ready != nil {
 		p.Ready = new(*p.Ready)
-		p.Ready.Command = secret.ExpandArgs(p.Ready.Command, values)
+		commands = append(commands, &p.Ready.Command)
 	}
 	if p.Liveness != nil {
 		p.Liveness = new(*p.Liveness)
-		p.Liveness.Command = secret.ExpandArgs(p.Liveness.Command, values)
+		commands = append(commands, &p.Liveness.Command)
+	}
+	for _, args := range commands {
+		if err := secret.CheckArgs(*args, values); err != nil {
+			return p, fmt.Errorf("arg_secrets: %w", err)
+		}
+		*args = secret.ExpandArgs(*args, values)
 	}
 	return p, nil
 }

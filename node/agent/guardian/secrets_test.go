@@ -3,6 +3,7 @@
 package guardian
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -135,6 +136,17 @@ func TestDeniedVariablesAreRejected(t *testing.T) {
 		_, _, err := p.environ(Config{DenyEnv: Deny{"LD_*"}}, agent.Spawn{})
 		if err == nil || !strings.Contains(err.Error(), where+" sets the variable LD_PRELOAD") {
 			t.Errorf("%s: %v", where, err)
+		}
+	}
+}
+
+func TestOversizedArgSecretsAreRefused(t *testing.T) {
+	args := []string{strings.Repeat("${SECRET:A}", 3)}
+	secrets := []lease.Secret{{Name: "db", Value: bytes.Repeat([]byte("a"), 60000)}}
+	for i, p := range []Program{{Args: args}, {Ready: &sup.Ready{Command: args}}, {Liveness: &sup.Liveness{Command: args}}} {
+		p.ArgSecrets = map[string]string{"A": "db"}
+		if _, err := p.withArgSecrets(secrets); err == nil {
+			t.Errorf("program %d was expanded", i)
 		}
 	}
 }

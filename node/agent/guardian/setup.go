@@ -9,6 +9,7 @@ import (
 
 	"github.com/supnode/supnode/internal/console"
 	"github.com/supnode/supnode/internal/fileperm"
+	"github.com/supnode/supnode/internal/secret"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian/internal/logstore"
 	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
@@ -39,6 +40,7 @@ func (r *Runner) setUp(p *preparedTask) (err error) {
 	if err != nil {
 		return err
 	}
+	p.credentials = newCredentials(t.spawn.Spawn, secret.FindAll(p.request.Env))
 	p.cgroup, err = r.confine(p.program.Limits, t.spawn.Inc)
 	if err != nil {
 		return err
@@ -66,7 +68,7 @@ func (r *Runner) openOutput(p *preparedTask) (err error) {
 	} else {
 		log.Begin(spawn.Inc)
 	}
-	p.output, err = newOutput(log, spawn.Mask())
+	p.output, err = newOutput(log, p.credentials.mask)
 	if err != nil || p.program.Attach == "" {
 		return err
 	}

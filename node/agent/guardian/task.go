@@ -57,6 +57,7 @@ type resources struct {
 	program     Program
 	readiness   *readiness    // nil if the command is ready as soon as it runs
 	cgroup      *cgroup.Group // nil unless it has limits or named volumes
+	credentials *credentials
 	output      *output
 	childSocket *childSocket // nil if it has none
 	filesDir    string       // the directory of its files, if any

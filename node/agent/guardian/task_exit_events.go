@@ -105,7 +105,7 @@ func (t *task) explainExecFailure(status syscall.WaitStatus) (syscall.WaitStatus
 		return status, ""
 	}
 	_, why, failed := strings.Cut(t.exit.tail.String(), "failed to exec pid1: ")
-	program := t.spawn.Mask().Apply(t.bundles.image.Program(sup.ExecArgs(t.program)))
+	program := t.mask().Apply(t.bundles.image.Program(sup.ExecArgs(t.program)))
 	switch {
 	case !failed:
 		return status, ""

@@ -93,7 +93,7 @@ func (p *probe) resultOf(err error) probeResult {
 		return probeResult{probe: p}
 	}
 	netErr, ok := errors.AsType[net.Error](err)
-	return probeResult{probe: p, why: p.task.spawn.Mask().Apply(err.Error()), timedOut: ok && netErr.Timeout()}
+	return probeResult{probe: p, why: p.task.mask().Apply(err.Error()), timedOut: ok && netErr.Timeout()}
 }
 
 // record passes the result to the probe's schedule.

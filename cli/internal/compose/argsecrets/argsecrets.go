@@ -27,7 +27,7 @@ var (
 
 // IsCredential reports whether a variable must stay out of the manifest.
 func IsCredential(name, value string) bool {
-	return envfile.Sensitive(name) || len(envfile.Credentials(name, value)) > 0
+	return secret.Sensitive(name) || len(envfile.Credentials(name, value)) > 0
 }
 
 func mark(name, value string) string {
@@ -86,12 +86,4 @@ func (s Set) Stored(name string) []byte {
 		return []byte(s[name] + "\n")
 	}
 	return []byte(s[name])
-}
-
-// Mask returns the mask that hides the credentials.
-func (s Set) Mask() (m secret.Mask) {
-	for _, value := range s {
-		m.Add([]byte(value))
-	}
-	return m
 }

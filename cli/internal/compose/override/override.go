@@ -17,7 +17,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/compose"
 	"github.com/supnode/supnode/cli/internal/compose/cause"
 	"github.com/supnode/supnode/cli/internal/shell"
-	"github.com/supnode/supnode/internal/envfile"
+	"github.com/supnode/supnode/internal/secret"
 	"github.com/supnode/supnode/internal/yamlfile"
 )
 
@@ -129,7 +129,7 @@ func (p *proposal) remedy(c cause.Cause) {
 		accept(s, c.Subject).say("Every viewer of the cluster can read the value of %s.", c.Subject)
 	case cause.Unset:
 		n := accept(&p.root, cause.UnsetWord(c.Subject)).say("%s is empty, as under Docker, until you set it in .env.", c.Subject)
-		if envfile.Sensitive(c.Subject) {
+		if secret.Sensitive(c.Subject) {
 			n.say("It looks like a credential, and an empty one may let anyone in.")
 		}
 	case cause.Separated, cause.InternalNetwork, cause.ExternalNetwork:

@@ -52,7 +52,7 @@ func dump(ctx context.Context, q Source, dir string, commands Commands, w io.Wri
 	if err != nil && (failed == nil || errors.Is(failed, context.Canceled)) {
 		return false, &Failure{
 			Cause:  what + " did not print a complete, uncompressed tar archive",
-			Output: strings.TrimSpace(err.Error() + " " + g.stderr.Line()),
+			Output: strings.TrimSpace(g.stderr.mask.Apply(err.Error()) + " " + g.stderr.Line()),
 		}
 	}
 	return mismatch, failed
@@ -67,7 +67,7 @@ func startDump(ctx context.Context, q Source, commands Commands) (*guest, io.Rea
 	}
 	g.stdin.Close()
 	output := bufio.NewReaderSize(g, chunkSize)
-	if _, err := output.Peek(1); err != io.EOF || !g.failedToStart() {
+	if _, err := output.Peek(1); err != io.EOF || !g.failedToStart(ctx, q, commands) {
 		return g, output, nil
 	}
 	g.kill()
@@ -79,11 +79,24 @@ func startDump(ctx context.Context, q Source, commands Commands) (*guest, io.Rea
 	return g, g, nil
 }
 
+// lacksFormat succeeds if a program is neither a binary nor a script with a #! line, so that it cannot have run.
+const lacksFormat = `
+file=$(command -v "$1") && test -r "$file" || exit 1
+IFS= read -r line < "$file"
+case $line in '#!'* | ?ELF*) exit 1; esac`
+
 // failedToStart waits for a program whose output has ended. A container's runtime reports the cause only as text.
-func (g *guest) failedToStart() bool {
+// The program can print the same text, so its file decides.
+func (g *guest) failedToStart(ctx context.Context, q Source, commands Commands) bool {
 	g.running.Wait()
-	notExecutable := g.status != 0 && strings.Contains(strings.ToLower(g.stderr.Line()), unix.ENOEXEC.Error())
-	return notExecutable || errors.As(g.err, new(console.StartError))
+	if errors.As(g.err, new(console.StartError)) {
+		return true
+	}
+	if g.status == 0 || !strings.Contains(strings.ToLower(string(g.stderr.text)), unix.ENOEXEC.Error()) {
+		return false
+	}
+	check, err := startGuest(ctx, q, commands, []string{"/bin/sh", "-c", lacksFormat, "sh", q.Policy.Command[0]})
+	return err == nil && check.wait("") == nil
 }
 
 // rewriteDump copies a tar archive so that its entries are under a path of the volume in dir. It adds the

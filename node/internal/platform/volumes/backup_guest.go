@@ -67,7 +67,8 @@ func startGuest(ctx context.Context, q Source, commands Commands, command []stri
 		_, _ = io.Copy(&g.stderr, ours[2])
 	})
 	g.running.Go(func() {
-		g.status, g.err = commands.Exec(process, q.Child, q.Inc, console.ExecRequest{Command: command}, console.Streams{Files: theirs})
+		request := console.ExecRequest{Command: command, SetPWD: true}
+		g.status, g.err = commands.Exec(process, q.Child, q.Inc, request, console.Streams{Files: theirs, Mask: &g.stderr.mask})
 		terminate()
 		g.err = cmp.Or(ctx.Err(), g.err)
 		closeFiles(theirs[:]...)

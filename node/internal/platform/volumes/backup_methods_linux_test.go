@@ -14,6 +14,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/console"
 	"github.com/supnode/supnode/internal/diskspace"
+	"github.com/supnode/supnode/internal/secret"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/machine"
 )
@@ -28,6 +29,7 @@ func (localChild) Pause(ctx context.Context, _ []sup.Key, _ time.Duration, work 
 func (env localChild) Exec(ctx context.Context, _ sup.Key, _ sup.Incarnation, q console.ExecRequest, s console.Streams) (int, error) {
 	cmd := exec.CommandContext(ctx, q.Command[0], q.Command[1:]...)
 	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = env, s.Files[0], s.Files[1], s.Files[2]
+	s.Mask.AddCredentials(secret.FindAll(env))
 	if q.TempDir != "" {
 		cmd.Env = append(cmd.Environ(), "TMPDIR="+q.TempDir)
 	}

@@ -152,6 +152,22 @@ func TestCommandGetsAShellOnlyIfItNeedsOne(t *testing.T) {
 	}
 }
 
+func TestFailedCommandRunsOnceAndIsMasked(t *testing.T) {
+	script := t.TempDir() + "/script"
+	must(t, os.WriteFile(script, []byte("#!/bin/sh\necho run >> $1/runs; echo $PASSWORD: exec format error >&2; exit 1"), 0o700))
+	child := childWith("TMPDIR="+t.TempDir(), "PASSWORD=hunter2")
+	for _, command := range [][]string{{script}, {"sh", script}} {
+		dir := t.TempDir()
+		_, err := writeArchive(t.Context(), commandSource(append(command, dir)...), dir, child, io.Discard)
+		if failure, ok := errors.AsType[*Failure](err); !ok || failure.Output != "[redacted]: exec format error" {
+			t.Errorf("%q: got %#v", command, err)
+		}
+		if runs, _ := os.ReadFile(dir + "/runs"); string(runs) != "run\n" {
+			t.Errorf("%q: the runs are %q", command, runs)
+		}
+	}
+}
+
 // likeContainer reports a failed start as a container's runtime does, by a status and a line on stderr.
 type likeContainer struct{ Commands }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/console"
 	"github.com/supnode/supnode/internal/diskspace"
+	"github.com/supnode/supnode/internal/secret"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -76,17 +77,27 @@ var stackFrame = regexp.MustCompile(`(?m)^\S+\n\t\S+:\d+$`)
 var repeatedRetries = regexp.MustCompile(`(?m)(^.* returned error, retrying after .*\n)+`)
 
 // Tail keeps the end of a program's output.
-type Tail struct{ text []byte }
+type Tail struct {
+	text []byte
+	mask secret.Mask
+}
+
+// tailSize is more than is shown, because Line removes stack traces and secrets.
+const tailSize = 32 * maxOutput
 
 func (t *Tail) Write(p []byte) (int, error) {
 	t.text = append(t.text, p...)
-	t.text = t.text[max(0, len(t.text)-32*maxOutput):] // more than is shown, because Line removes stack traces and secrets
+	t.text = t.text[max(0, len(t.text)-tailSize):]
 	return len(p), nil
 }
 
 // Line returns the output as one line, without the given secrets.
 func (t *Tail) Line(secrets ...string) string {
-	text := stackFrame.ReplaceAllString(string(t.text), "")
+	hide := t.mask.Apply
+	if len(t.text) == tailSize {
+		hide = t.mask.ApplyCut
+	}
+	text := stackFrame.ReplaceAllString(hide(string(t.text)), "")
 	text = repeatedRetries.ReplaceAllString(text, "$1")
 	for _, secret := range secrets {
 		text = strings.ReplaceAll(text, secret, "***")

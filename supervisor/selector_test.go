@@ -1,0 +1,15 @@
+package supervisor
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/supnode/supnode/internal/selectorkind"
+)
+
+// SelectorForms is an exported constant, so it cannot be derived from the list.
+func TestSelectorFormsNameEveryKind(t *testing.T) {
+	if want := `is "` + strings.Join(selectorkind.Simple, `", "`) + `", {`; !strings.Contains(SelectorForms, want) {
+		t.Errorf("SelectorForms lacks %s", want)
+	}
+}
