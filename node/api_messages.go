@@ -234,10 +234,15 @@ func (n *Node) GetOrStartChild(ctx context.Context, k sup.Key, args []json.RawMe
 func (n *Node) activate(ctx context.Context, cmd *fsm.Activate, key string) (index uint64, err error) {
 	index, err = n.submitActivation(ctx, cmd, key)
 	_, nested := cmd.Key.Supervisor.Parent()
+	// A stop may in turn be waiting for the caller, even if ctx does not show that.
+	stopDeadline, bounded := ctx.Deadline()
+	if !bounded {
+		stopDeadline = time.Now().Add(actor.DefaultCallTimeout)
+	}
 	for retry := nested; retry && lacksSupervisor(err); {
 		retry = false // unless a restart is seen, which another may follow
 		err = poll.Until(ctx, func() (bool, error) {
-			waits := n.subtreeMayReturn(ctx, cmd.Key)
+			waits := n.subtreeMayReturn(ctx, cmd.Key, stopDeadline)
 			retry = retry || waits
 			return !waits, nil
 		})
@@ -250,16 +255,17 @@ func (n *Node) activate(ctx context.Context, cmd *fsm.Activate, key string) (ind
 }
 
 // subtreeMayReturn reports whether the supervisor of k is restarting, or is stopping and may then restart.
-func (n *Node) subtreeMayReturn(ctx context.Context, k sup.Key) bool {
+// A stop counts only until stopDeadline.
+func (n *Node) subtreeMayReturn(ctx context.Context, k sup.Key, stopDeadline time.Time) bool {
 	a, err := n.Read(ctx, Query{Kind: QuerySupervisor, Supervisor: k.Supervisor})
 	if err == nil && a.Supervisor.Status == sup.StatusStopping {
-		return !isCalledFrom(ctx, k.Supervisor) // the stop waits for that caller
+		return !isCalledFrom(ctx, k.Supervisor) && time.Now().Before(stopDeadline)
 	}
 	a, err = n.Read(ctx, Query{Kind: QueryPlace, Supervisor: k.Supervisor, Child: k.Child})
 	return err == nil && a.Place.Status == sup.StatusRestarting
 }
 
-// isCalledFrom reports whether ctx belongs to an actor at any depth below a supervisor.
+// isCalledFrom reports whether ctx belongs to an actor at any depth below a supervisor, whose stop waits for it.
 func isCalledFrom(ctx context.Context, supervisor sup.Name) bool {
 	caller := actor.From(ctx)
 	return caller != nil && strings.HasPrefix(caller.Self().Key().Supervisor+"/", string(supervisor)+"/")

@@ -183,3 +183,27 @@ func TestOrStartWaitsWhileItsSupervisorStopsForARestart(t *testing.T) {
 		}
 	})
 }
+
+// The stop waits for the caller, whose context has no deadline and does not reveal the actor.
+func TestOrStartDoesNotBlockTheStopOfItsSupervisorForever(t *testing.T) {
+	t.Parallel()
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		var n *node.Node
+		result := make(chan error, 1)
+		b, linger := oldWallet(), actor.DefineCast[int]("wallet.linger")
+		actor.OnCast(b, linger, func(c *actor.Context, _ *euros, _ int) error {
+			<-c.Stopping()
+			result <- n.GetOrStartChild(t.Context(), supervisor.Key{Supervisor: "app/keys", Child: "bob"}, nil)
+			return nil
+		})
+		n = supnodetest.Start(t, 1, supnodetest.Behaviors(b)).Node("n1")
+		ctx := timeoutContext(t)
+		app, err := supervisor.Ensure(ctx, n, supervisor.Options{Name: "app", Children: []supervisor.ChildSpec{walletKeys("keys")}})
+		check(t, err)
+		check(t, linger.Cast(ctx, n.Ref("app/keys", "alice").OrStart(), 0))
+		check(t, errorOf(app.RestartChild(ctx, "keys")))
+		if err := <-result; !errors.As(err, new(*supervisor.SupervisorStoppedError)) {
+			t.Errorf("got %v, want a refusal", err)
+		}
+	})
+}
