@@ -65,6 +65,8 @@ type leavingNode struct {
 	// needs has, for each tree with later children here, the time from the end of the current stops to
 	// the end of the last of those children.
 	needs map[sup.Name]int64
+	// moveTime is the longest timeout of the later children that move concurrently. needs omits their time.
+	moveTime int64
 }
 
 // isShortOfTime reports whether the node needs all its remaining time for the children that stop after c.
@@ -81,7 +83,7 @@ func (n *leavingNode) isShortOfTime(now Instant, c *fsm.Child) bool {
 				longest = max(longest, d)
 			}
 		}
-		need += longest
+		need += n.moveTime + longest
 	}
 	return need > 0 && now+need+waitMargin >= n.killAt
 }
@@ -89,6 +91,7 @@ func (n *leavingNode) isShortOfTime(now Instant, c *fsm.Child) bool {
 // planStops returns the remaining stops of the nodes that have announced a deadline.
 func (m *Machine) planStops() (plan []*leavingNode) {
 	later := map[sup.Name]map[sup.Key]*leavingNode{}
+	choices := &entryPlan{m: m, classes: map[class]*choice{}}
 	for node := range m.st.Nodes() {
 		v := m.syncMember(node)
 		if v.killAt == 0 || v.down {
@@ -99,13 +102,18 @@ func (m *Machine) planStops() (plan []*leavingNode) {
 		for c := range m.st.On(v.name) {
 			switch tree := treeOf(c.Key); {
 			case !v.hasYetToStop(c):
-			case !m.wasToldToStop(c):
+			case m.wasToldToStop(c):
+				if c.Spec.Behavior == sup.ExecBehavior {
+					n.stopping = append(n.stopping, c)
+				}
+			case m.movesConcurrently(choices, v, c):
+				n.moveTime = max(n.moveTime, stopTime(c))
+				n.needs[tree] = 0 // a replica may await the turn of one on another node
+			default:
 				if later[tree] == nil {
 					later[tree] = map[sup.Key]*leavingNode{}
 				}
 				later[tree][c.Key] = n
-			case c.Spec.Behavior == sup.ExecBehavior:
-				n.stopping = append(n.stopping, c)
 			}
 		}
 	}
@@ -120,6 +128,28 @@ func (m *Machine) wasToldToStop(c *fsm.Child) bool {
 	return c.Phase == fsm.Stopping || o != nil && o.inc == c.Inc || m.shutdown.awaited[treeOf(c.Key)][c.Key]
 }
 
+// movesConcurrently reports whether a child will move off its node regardless of the stop order.
+func (m *Machine) movesConcurrently(choices *entryPlan, v *member, c *fsm.Child) bool {
+	d := m.moves.departures[v.name]
+	if d == nil || v.stopsInPlace() || c.Unmovable || !m.st.Moves(c).Now {
+		return false
+	}
+	isNeeded := d.needed[sup.Key{Supervisor: c.Key.Supervisor, Child: c.Spec.ManifestID()}]
+	if isNeeded || m.st.Supervisor(c.Key.Supervisor).Spec.Strategy.InOrder() {
+		return false
+	}
+	targets := choices.choiceFor(m.targetOf(c))
+	return targets.problem == nil && len(targets.eligible) > 0
+}
+
+// stopTime returns the time to reserve for the stop of a child.
+func stopTime(c *fsm.Child) int64 {
+	if c.StopTimeout() < 0 {
+		return endlessStop
+	}
+	return min(int64(c.StopTimeout()), endlessStop)
+}
+
 // followStopOrder adds up the timeouts of a tree's later children, and records the needs of their nodes.
 // It removes the children from later.
 func (m *Machine) followStopOrder(tree sup.Name, later map[sup.Key]*leavingNode) {
@@ -128,10 +158,7 @@ func (m *Machine) followStopOrder(tree sup.Name, later map[sup.Key]*leavingNode)
 	for step := 0; step < maxStopSteps && len(later) > 0; step++ {
 		begin := elapsed
 		for _, c := range m.st.NextToStop(tree, remains) {
-			timeout := min(int64(c.StopTimeout()), endlessStop)
-			if timeout < 0 {
-				timeout = endlessStop
-			}
+			timeout := stopTime(c)
 			needs := later[c.Key].needs
 			needs[tree] = max(needs[tree], begin+timeout)
 			elapsed = max(elapsed, begin+timeout)

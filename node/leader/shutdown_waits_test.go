@@ -2,6 +2,7 @@ package leader
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
 	"testing"
 
@@ -21,6 +22,14 @@ func TestWaitForSurvivorsLeavesLaterChildrenTheirTime(t *testing.T) {
 		return c
 	}
 	type children = []sup.ChildSpec
+	movable := func(count int) (all children) { // more than can begin to move at once
+		for i := range count {
+			c := command(sup.ChildID(fmt.Sprint("web", i)), "n2", 5*second)
+			c.Selector.Fallback = sup.SelectLeastLoaded
+			all = append(all, c)
+		}
+		return all
+	}
 	const whole = 20
 	for name, c := range map[string]struct {
 		later, otherTree children
@@ -36,6 +45,8 @@ func TestWaitForSurvivorsLeavesLaterChildrenTheirTime(t *testing.T) {
 		"a node that stays":        {later: children{command("db", "n1", 8*second)}, seconds: whole},
 		"a tree that stops beside": {otherTree: children{actor("a", "n2", 8*second), actor("b", "n2", second)}, seconds: whole},
 		"a tree behind a move":     {otherTree: children{command("db", "n2", 8*second)}, moves: true, seconds: 12},
+		"moves beside":             {otherTree: movable(12), moves: true, seconds: whole},
+		"a database behind moves":  {otherTree: append(movable(12), command("db", "n2", 8*second)), moves: true, seconds: 12},
 	} {
 		w := commanders(t)
 		w.m.cfg.OrderedShutdown = true
@@ -51,7 +62,9 @@ func TestWaitForSurvivorsLeavesLaterChildrenTheirTime(t *testing.T) {
 			}
 		}
 		var at int64
-		endsWait := func(f lease.ToAgent) bool { return len(f.EndWaits) == 1 && f.EndWaits[0].Key == key("app", "worker") }
+		endsWait := func(f lease.ToAgent) bool {
+			return slices.ContainsFunc(f.EndWaits, func(h lease.Held) bool { return h.Key == key("app", "worker") })
+		}
 		leave := func(n sup.NodeName, seconds int64) {
 			w.from(n, lease.FromAgent{Goodbye: &lease.Goodbye{Session: w.session[n], KillWithin: max(1, (seconds-at)*second)}})
 		}
