@@ -57,6 +57,7 @@ type Plan struct {
 	Tunnels     bool  // hosts are joined by local port forwards, which refuse connections during a partition
 	CutLinks    bool  // single links of the leader fail
 	Shutdown    bool  // the cluster is shut down once, and restarted when the faults end
+	Survivors   bool  // that shutdown has a deadline, and its first stop waits for a process that never exits
 	Deadly      bool  // one Go child crashes the nodes that run it
 	Mixed       bool  // the cluster starts at the previous version and is upgraded
 	Most        int   // maximum children per entry; 0 = no limit

@@ -206,6 +206,8 @@ func (r *runner) stop(s agent.Stop) {
 		switch {
 		case s.Timeout == 0 && l.kind == command:
 			l.kill(w.upTo(5*millisecond), sup.ExitKilled)
+		case l.hasSurvivor():
+			l.kill(s.Timeout, sup.ExitShutdown)
 		case s.Timeout < 0 || !l.stubborn:
 			l.kill(w.between(millisecond, 150*millisecond), sup.ExitShutdown)
 		case l.kind == command:

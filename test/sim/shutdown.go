@@ -4,11 +4,15 @@ import (
 	"fmt"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/lease"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 // shutdownTree is the supervisor whose stop order a cluster shutdown must keep. Its keys sort in start order.
 const shutdownTree = "ordered"
+
+// launcher is the last child of that supervisor in a plan with Survivors.
+const launcher = "launcher"
 
 // planShutdown starts a supervisor across the nodes and then shuts the cluster down.
 func (w *World) planShutdown() {
@@ -19,11 +23,41 @@ func (w *World) planShutdown() {
 	for i := range 8 {
 		spec.Children = append(spec.Children, sup.ChildSpec{ID: sup.ChildID(fmt.Sprint("c", i)), Behavior: behaviorCommand, Selector: sup.Random})
 	}
+	var onShutdown func()
+	if w.plan.Survivors {
+		for i := range spec.Children {
+			spec.Children[i].ShutdownTimeout = new(sup.Duration(second))
+		}
+		spec.Children = append(spec.Children, sup.ChildSpec{ID: launcher, Behavior: behaviorCommand, ShutdownTimeout: new(sup.Duration(60 * second))})
+		onShutdown = w.limitShutdown
+	}
 	w.after(2*second, tagClient, func() {
 		w.operate(fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: spec.WithDefaults()}}, func() {
-			w.operate(fsm.Command{ShutdownCluster: &fsm.ShutdownCluster{}}, nil)
+			w.operate(fsm.Command{ShutdownCluster: &fsm.ShutdownCluster{}}, onShutdown)
 		})
 	})
+}
+
+// limitShutdown gives every node a deadline that suffices for all timeouts except the launcher's.
+func (w *World) limitShutdown() {
+	for _, h := range w.hosts {
+		if h.proc != nil {
+			h.proc.agent.leave(11 * second)
+		}
+	}
+}
+
+// hasSurvivor reports whether the main process exits at the stop signal, while another process stays.
+func (l *life) hasSurvivor() bool { return l.key == sup.Key{Supervisor: shutdownTree, Child: launcher} }
+
+// endWaits kills the survivors of stopping commands (P4). It takes the leader's order directly, because the
+// agent only passes that on, in an action that is not exported.
+func (r *runner) endWaits(commands []lease.Held) {
+	for _, c := range commands {
+		if l := r.find(c.Key, c.Inc); l != nil && l.stopping && l.hasSurvivor() && !l.w.mutant.is("waits_not_ended") {
+			l.kill(l.w.upTo(5*millisecond), sup.ExitShutdown)
+		}
+	}
 }
 
 // idleAfterShutdown keeps the process of a node that has left alive, as a server, until the faults end.
