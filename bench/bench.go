@@ -107,6 +107,7 @@ func (b *bench) experiments() []experiment {
 		{"servers-restart", "restart of a server with many actors", 1, true, b.measureRestart},
 		{"large", "large cluster", 1, true, b.largeCluster},
 		{"overload", "bulk start under a CPU limit", 1, true, b.withActors(0, (*a).overload)},
+		{"subscribers", "agents that follow the events", 1, true, b.withActors(0, (*a).subscribers)},
 	}
 }
 
@@ -117,7 +118,7 @@ var codes = map[string][]string{
 }
 
 // stressGoals take ten minutes or saturate the machine, so they run only on request.
-var stressGoals = []string{"nomad-silence", "short-lease", "large", "overload", "servers-n", "servers-mixed", "servers-cold", "servers-restart"}
+var stressGoals = []string{"nomad-silence", "short-lease", "large", "overload", "subscribers", "servers-n", "servers-mixed", "servers-cold", "servers-restart"}
 
 func (b *bench) selected(goals string) bool {
 	return slices.ContainsFunc(strings.Fields(goals), func(goal string) bool {

@@ -84,6 +84,10 @@ var (
 	overloadRest  = define("overload", "Actors left when a lease was lost", "", atMost(0))
 	overloadStart = define("overload", "Start all actors", "s", nil)
 
+	withoutSubscribers = define("subscribers", "Idle leader without subscribers", "%", nil)
+	withSubscribers    = define("subscribers", "Idle leader with subscribers", "%", ratio(tolerance, "without", sum(withoutSubscribers)))
+	subscriberLapses   = define("subscribers", "Leases lost, also to a frozen leader", "", atMost(0))
+
 	bulkAllCores  = defineBulk("")
 	bulkHalfCores = defineBulk(", half CPU")
 )

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node"
@@ -42,6 +43,8 @@ type request struct {
 	StartProfile, StopProfile string       `json:",omitempty"`
 	// Listen starts a TCP echo server.
 	Listen bool `json:",omitempty"`
+	// Subscribe makes all agents of the process follow the events.
+	Subscribe bool `json:",omitempty"`
 }
 
 // Pool is a supervisor whose children are w0, w1, …, with slots from First on.
@@ -233,6 +236,10 @@ func (p *process) do(ctx context.Context, r request) (a answer, err error) {
 		err = p.stopProfile(r.StopProfile)
 	case r.Heap:
 		a.Heap = liveHeap()
+	case r.Subscribe:
+		for _, n := range p.nodes {
+			n.OnLifecycleEvent(func(sup.Event) {})
+		}
 	case r.Listen:
 		a.Addr, err = p.listen()
 	}
