@@ -113,6 +113,9 @@ func (b *bank) deposit(ctx context.Context, p *process) error {
 		b.deposits[d.ID].Acked, b.deposits[d.ID].Refused = err == nil, ok && !unanswered.Begun && !keyed
 	}
 	b.mu.Unlock()
+	if keyed && b.stays(p) && err == nil {
+		err = send(ctx, p) // gets the stored reply
+	}
 	if err != nil {
 		if keyed && !b.faultless.Load() && b.attempt("retry", send) {
 			b.note("%s", keyedCallRetried)

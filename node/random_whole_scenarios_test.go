@@ -121,6 +121,12 @@ func (w *whole) storm() {
 			}
 			time.Sleep(w.upTo(3 * w.faultGap))
 		}
+		if w.chance(0.2) {
+			w.note("%s", allKilled)
+			for _, h := range w.hosts {
+				h.process.Load().crash()
+			}
+		}
 		w.stormy.Store(false)
 		w.flaky.Store(false)
 		w.net.Heal()

@@ -72,6 +72,7 @@ const (
 	rolledBack         outcome = "an apply is rolled back"
 	applyReverted      outcome = "a broken apply is reverted"
 	drainFinished      outcome = "a drain has finished"
+	allKilled          outcome = "all nodes are killed at once"
 	servedWithoutOne   outcome = "the other nodes serve every workload"
 	jobOutlastedStop   outcome = "a function finishes its job in a graceful stop"
 )
@@ -80,7 +81,7 @@ var outcomes = []outcome{
 	redelivered, keyedCallRetried, electionDuringJoin, serverReplaced, removedWhileDown, rolledBack, applyReverted, drainFinished, servedWithoutOne,
 	jobOutlastedStop,
 	"Installed remote snapshot", "promoting server to voter", "continuing as an agent", "lease lapsed",
-	"starting election for leadership transfer", "another server has a higher term", "using a relay",
+	allKilled, "starting election for leadership transfer", "another server has a higher term", "using a relay",
 }
 
 // whole is one schedule of TestWholeSystem.

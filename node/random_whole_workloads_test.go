@@ -110,6 +110,10 @@ func (w *whole) casts() workload {
 		},
 		use: func(ctx context.Context, p *process) error {
 			number, sink := sent.Add(1), p.node.Load().Ref("casts", "sink")
+			if number%2 == 0 {
+				ctx = WithIdempotencyKey(ctx, fmt.Sprint("cast", number))
+				_ = numberCast.Cast(ctx, sink, number) // as if its answer were lost
+			}
 			// A cast does not wait for a child that is moving. It is refused, and can be sent again.
 			if err := awaitEffect(ctx, "the sink", func() bool { return numberCast.Cast(ctx, sink, number) == nil }); err != nil {
 				return err
