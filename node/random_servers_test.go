@@ -141,3 +141,18 @@ func TestTransferWhoseReplyIsLostHappensOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestWipedServerFindsLeaderThroughRemovedServers(t *testing.T) {
+	runDirected(t, 0, func(c *randomCluster) {
+		n, wiped := c.hosts[3].running(), c.hosts[2]
+		for i, agent := range c.hosts[c.servers:] {
+			c.must("add a server", failureOnly(n.AddServer(c.ctx, agent.name)))
+			c.must("remove a server", n.RemoveServer(c.ctx, c.hosts[i].name))
+		}
+		wiped.wiped.Store(true)
+		c.breakHost(wiped, hostKilled)
+		time.Sleep(2 * c.ttl) // the removed servers become agents
+		c.repair(wiped)
+		c.must("replace the wiped server", failureOnly(n.ReplaceServer(c.ctx, wiped.name)))
+	})
+}

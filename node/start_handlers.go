@@ -197,6 +197,8 @@ func (n *Node) registerBootstrapHandlers() {
 				s.members.NoteEmpty(from, req.Addr)
 			}
 			r.IDs = s.replica.Admitted()
+		} else if leader := n.router.LeaderName(); leader != "" { // the caller may know only servers that were removed
+			r.Who.Leader, r.Who.Servers = leader, []peers.Server{{Name: leader, Addr: n.peers.Book.Advertised(leader)}}
 		}
 		return r, nil
 	})
