@@ -24,6 +24,8 @@ REPO=https://«ghp_kq7Vw2xTz9pL4mN»:«x-oauth-basic»@git.test/a/b.git@v1
 SENTRY_DSN=https://«abcdef012345»@o1.sentry.test/42
 DSN=shop:«k@q7/V:w»@tcp(db:3306)/shop?tag=a@b
 DSN=shop:«kq7V»@/shop
+DSN=shop:«12,3@kq7V»@db:3306
+URL=postgres://shop:«secret2024»@db/shop_2024
 DSN=host=db password=«kq7V;w&2» user=shop
 DSN=host=db password = '«kq7V \' w2»' user=shop
 DSN=Server=db;Password=«kq7V w2»;User Id=shop
@@ -50,6 +52,7 @@ TOKEN_URL=https://login.test/oauth2/token
 WEBHOOK_URL=https://shop.test/
 URL=postgres://shop_owner@db/shop_production_2024
 URL=http://registry:4873/@scope/name
+VOTERS=1@kafka1:9093,2@kafka2:9093,3@kafka3:9093
 IMAGE=redis:7@sha256:0123
 CONTACT=mailto:admin@shop.test
 JDBC=jdbc:oracle:thin:@db:1521:shop`
@@ -76,6 +79,7 @@ func TestMaskHidesOtherFormsOfACredential(t *testing.T) {
 	for entry, forms := range map[string][]string{
 		"URL=db://a:k%40q+7%2fV@db":                   {"k@q+7/V", "k@q 7/V", "k%40q%2B7%2FV"},
 		"URL=db://a:kq7V/w2xT@db":                     {"kq7V", "w2xT"},
+		"URL=db://a:hunter/tiger@mouse#house@db":      {"hunter", "tiger", "mouse", "house"},
 		`PASSWORD=k "q&7`:                             {"k%20%22q%267", "k+%22q%267", "k%20%22q&7", `k \"q&7`},
 		`DSN=password='kq\'7V'`:                       {"kq'7V"},
 		"API_KEYS=abcdefgh,efghijkl":                  {"abcdefgh", "abcdefghijkl"},

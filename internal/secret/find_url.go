@@ -19,6 +19,8 @@ var (
 	nextScheme = regexp.MustCompile(`[,;|][\w+:]*$`)
 	// dsnPassword matches the password of Oracle's USER/PASSWORD@HOST, or of USER:PASSWORD@HOST as in Go's MySQL driver.
 	dsnPassword = regexp.MustCompile(`^(?:jdbc:oracle:\w+:\w+/|[\w.@-]*:)(.+)@`)
+	// memberList matches ID@HOST:PORT,ID@HOST:PORT, which only resembles a DSN. Kafka lists its voters in that way.
+	memberList = regexp.MustCompile(`^([\w-]+@[\w.-]+:\d+(, ?|$))+$`)
 )
 
 // findInURLs searches the user information and the paths of all URLs in a variable.
@@ -69,7 +71,7 @@ func withFragments(password string) []string {
 	if password == "" {
 		return nil
 	}
-	return append(longParts(password, "github.com/supnode/supnode/:#?", minPassword), password)
+	return append(longParts(password, ":/?#@", minPassword), password)
 }
 
 // findInPath returns the keys in HOST/PATH. Of a webhook, everything after the host is secret.
@@ -88,7 +90,7 @@ func findInPath(location string, isWebhook bool) (found []string) {
 
 // findInDSN searches a data source name that has no scheme.
 func findInDSN(value string) []string {
-	if !strings.Contains(value, "@") || containsAny(value, "://", "mailto:", "@sha256:", ": ") {
+	if !strings.Contains(value, "@") || containsAny(value, "://", "mailto:", "@sha256:", ": ") || memberList.MatchString(value) {
 		return nil
 	}
 	if user, _, found := strings.Cut(value, "@tcp("); found { // a parameter may have another @
