@@ -17,7 +17,7 @@ func Find(name, value string) (found []string) {
 		}
 	}
 	if strings.Contains(value, "PRIVATE KEY-----") { // a logger may put a prefix before each line
-		found = append(found, pemLine.FindAllString(value, -1)...)
+		found = append(found, pemLine.FindAllString(pemUnescaper.Replace(value), -1)...)
 	}
 	return slices.Concat(found, findInURLs(name, value), findInDSN(value), findInParameters(value))
 }
@@ -37,6 +37,8 @@ var (
 	objectStart = regexp.MustCompile(`^\{["\s]`)
 	// pemLine matches a line of a key, but not the lines around it.
 	pemLine = regexp.MustCompile(`[A-Za-z0-9+/]{40,}`)
+	// pemUnescaper restores the lines of a key that is stored on one line, as in the JSON of a service account.
+	pemUnescaper = strings.NewReplacer(`\n`, "\n", `\/`, "/")
 )
 
 // findInParameters searches named values: those of queries, connection strings, command lines, JSON and YAML.

@@ -94,6 +94,38 @@ func TestMaskHidesOtherFormsOfACredential(t *testing.T) {
 	}
 }
 
+func TestMaskHidesCredentialsAsOtherLanguagesQuoteThem(t *testing.T) {
+	for _, c := range []struct{ encoder, password, printed string }{
+		{"json_encode of PHP", "kq7V/w2+xT", `kq7V\/w2+xT`},
+		{"json_encode of PHP", "kä7V/w2&xT", `k\u00e47V\/w2&xT`},
+		{"json.dumps of Python", "kä7V/&\"🔑", `k\u00e47V/&\"\ud83d\udd11`},
+		{"repr of Python", `kq'7V"w\2`, `kq\'7V"w\\2`},
+	} {
+		if got := maskOf("PASSWORD=" + c.password).Apply(c.printed); got != Redacted {
+			t.Errorf("%s: %s is shown as %s", c.encoder, c.password, got)
+		}
+	}
+}
+
+func TestPasswordIsSplitOnlyAtTheDelimitersOfAURL(t *testing.T) {
+	mask := maskOf("URL=db://shop:prod5432@kq7Vsw2x@db")
+	got := mask.Apply("cannot reach kq7Vsw2x on port 5432")
+	if want := "cannot reach " + Redacted + " on port 5432"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestMaskHidesAPrivateKeyThatWasStoredOnOneLine(t *testing.T) {
+	line := strings.Repeat("MIIEvQIBADANBgk/", 4)
+	key := `-----BEGIN PRIVATE KEY-----\n` + line + `\n-----END PRIVATE KEY-----\n`
+	account := `{"private_key": "` + key + `"}`
+	for _, value := range []string{key, account, strings.ReplaceAll(account, "/", `\/`)} {
+		if got := maskOf("ACCOUNT=" + value).Apply(line); got != Redacted {
+			t.Errorf("%s: the decoded key is shown as %s", value, got)
+		}
+	}
+}
+
 func TestMaskHidesPiecesAtACut(t *testing.T) {
 	if got := maskOf("KEY=abcdefghij").ApplyCut("efghij and abcde"); got != Redacted+" and "+Redacted {
 		t.Errorf("got %q", got)

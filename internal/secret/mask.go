@@ -2,10 +2,8 @@ package secret
 
 import (
 	"bytes"
-	"encoding/json"
 	"net/url"
 	"slices"
-	"strconv"
 )
 
 // Redacted takes the place of a value.
@@ -38,10 +36,8 @@ func (m *Mask) AddCredentials(values []string) {
 		decoded, _ := url.PathUnescape(value) // empty unless it is a valid encoding
 		inQuery, _ := url.QueryUnescape(value)
 		for _, plain := range distinct([]string{value, decoded, inQuery}) {
-			quoted := strconv.Quote(plain)
-			inJSON, _ := json.Marshal(plain) // a string always encodes
-			forms = append(forms, plain, Escape(plain), url.QueryEscape(plain), url.User(plain).String(),
-				quoted[1:len(quoted)-1], string(inJSON[1:len(inJSON)-1]))
+			forms = append(forms, plain, Escape(plain), url.QueryEscape(plain), url.User(plain).String())
+			forms = append(forms, quotedForms(plain)...)
 		}
 	}
 	for _, form := range distinct(forms) {
