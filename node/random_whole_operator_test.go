@@ -176,6 +176,10 @@ func (w *whole) replaceServer() {
 		return
 	}
 	w.whileStopped(h, func() { h.wiped.Store(true) })
+	w.replace(h)
+}
+
+func (w *whole) replace(h *host) {
 	if w.command("replace "+string(h.name), func(ctx context.Context, n *Node) error { return failureOnly(n.ReplaceServer(ctx, h.name)) }) {
 		w.note("%s", serverReplaced)
 	}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -84,7 +85,7 @@ func (w *whole) plannedChanges() {
 // singleFault breaks one host in the middle of an operation. No other node may lose its lease.
 func (w *whole) singleFault(operate operation) {
 	c := w.randomCluster
-	h := pick(c, w.leader(), pick(c, w.hosts...))
+	h := cmp.Or(pick(c, w.leader(), nil), pick(c, w.hosts...))
 	w.flaky.Store(w.chance(0.4))
 	w.keepingLeases(h, func() {
 		w.underLoad(func() {
@@ -134,39 +135,58 @@ func (w *whole) storm() {
 }
 
 // lastingFaults breaks each server in turn, and judges the service of all other nodes before it repairs the server.
-// Exempt are the clients of that server, the children that must run on it, and changes of the servers.
+// Exempt are the clients of that server, the children that must run on it, and joins, which need all voters (B3).
 func (w *whole) lastingFaults() {
+	c := w.randomCluster
 	for _, h := range w.serverHosts() {
+		fault, removed := pick(c, w.hostFaults...), w.chance(0.25)
 		w.keepingLeases(h, func() {
-			w.breakHost(h, pick(w.randomCluster, w.hostFaults...))
+			w.breakHost(h, fault)
 			time.Sleep(2 * w.ttl) // for an election, the server's lease and its fencing
 			w.expectService(w.except(h))
+			if removed {
+				w.expectServed("its removal", pick(c, w.except(h)...), func(ctx context.Context, p *process) error {
+					return p.node.Load().RemoveServer(ctx, h.name)
+				})
+			}
 		})
+		wiped := !removed && fault == hostPowerCut && w.chance(0.5)
+		h.wiped.Store(wiped)
 		w.repair(h)
+		switch {
+		case removed:
+			w.eventually("add", func(ctx context.Context, n *Node) error { return failureOnly(n.AddServer(ctx, h.name)) })
+		case wiped:
+			w.replace(h)
+		}
 		w.awaitHealth()
 	}
 }
 
-// expectService uses every workload through each of the hosts, and makes one change. A request may have to wait for
-// one check of its server and one timeout.
+// expectService uses every workload through each of the hosts, and makes one change.
 func (w *whole) expectService(hosts []*host) {
-	bound := w.ttl + staleReadTimeout
-	expect := func(what string, h *host, request func(context.Context, *process) error) {
-		ctx, cancel := context.WithTimeout(w.ctx, bound)
-		defer cancel()
-		if err := request(ctx, h.process.Load()); err != nil {
-			w.fail("with one faulty server, %s does not serve %s within %s: %v", h.name, what, bound, err)
-		}
-	}
 	var clients sync.WaitGroup
 	for _, h := range hosts {
 		for _, load := range w.workloads {
-			clients.Go(func() { expect(load.name, h, load.use) })
+			clients.Go(func() { w.expectServed(load.name, h, load.use) })
 		}
 	}
 	clients.Wait()
 	c := w.randomCluster
 	drain := func(ctx context.Context, p *process) error { return w.drainNode(ctx, p, pick(c, hosts...)) }
-	expect("a change", pick(c, hosts...), pick(c, w.applyNext, w.applyAndRollBack, drain, transferWithRetries))
-	w.note("%s", servedWithoutOne)
+	w.expectServed("a change", pick(c, hosts...), pick(c, w.applyNext, w.applyAndRollBack, drain, transferWithRetries))
+	w.note("%s", servedWithoutOne) // the history ends at a failure
+}
+
+// expectServed makes a request through h. It may have to wait for one check of its server and one timeout.
+func (w *whole) expectServed(what string, h *host, request func(context.Context, *process) error) {
+	if w.failed() {
+		return // the node may not be running
+	}
+	bound := w.ttl + staleReadTimeout
+	ctx, cancel := context.WithTimeout(w.ctx, bound)
+	defer cancel()
+	if err := request(ctx, h.process.Load()); err != nil {
+		w.fail("with one faulty server, %s does not serve %s within %s: %v", h.name, what, bound, err)
+	}
 }
