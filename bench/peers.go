@@ -40,7 +40,7 @@ func definePeer(name string, baseline *peerMetrics) (m peerMetrics) {
 	m.start = row("start 30 commands", "s", 1.0/30, func(m *peerMetrics) *metric { return m.start })
 	m.restart = row("restart a killed command", "s", 1.0/20, func(m *peerMetrics) *metric { return m.restart })
 	m.memory = row("memory of all nodes (PSS)", "MiB", 0.1, func(m *peerMetrics) *metric { return m.memory })
-	m.idleCPU = row("idle CPU, busiest server", "%", 0.7, func(m *peerMetrics) *metric { return m.idleCPU })
+	m.idleCPU = row("idle CPU, busiest server", "%", 0.5, func(m *peerMetrics) *metric { return m.idleCPU })
 	m.idleWrites = row("idle disk writes a day, busiest", "MiB", 0.5, func(m *peerMetrics) *metric { return m.idleWrites })
 	return m
 }
