@@ -46,6 +46,7 @@ func Sound(path string, wait time.Duration) error {
 			return nil // in use by another process
 		}
 	}
+	defer unix.Flock(int(f.Fd()), unix.LOCK_UN) // after Close, a child that is being forked would keep the lock
 	_, err = checkTree(path, f, f)
 	return err
 }
