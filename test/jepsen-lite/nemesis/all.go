@@ -132,14 +132,14 @@ func killGuardian(w targetPicker) Fault {
 
 // killBoth kills supnode and its guardian in quick succession. Their direct children die with them.
 func killBoth(w targetPicker) Fault {
-	return one(Fault{Name: "kill-both", About: "kill %s and its guardian", Takeover: true}, w, func(_ context.Context, s *Target, n string) (func(context.Context) error, error) {
+	return one(Fault{Name: "kill-both", About: "kill %s and its guardian", Takeover: true, Unfenced: true}, w, func(_ context.Context, s *Target, n string) (func(context.Context) error, error) {
 		return start(s, n), s.Cluster.Node(n).KillBoth(s.Rand.IntN(2) == 0)
 	})
 }
 
 // pauseWithoutGuardian pauses supnode and kills its guardian, so that neither can fence.
 func pauseWithoutGuardian(w targetPicker) Fault {
-	return one(Fault{Name: "pause-without-guardian", About: "pause %s, and kill its guardian", Pause: true, Takeover: true}, w, func(ctx context.Context, s *Target, n string) (func(context.Context) error, error) {
+	return one(Fault{Name: "pause-without-guardian", About: "pause %s, and kill its guardian", Pause: true, Takeover: true, Unfenced: true}, w, func(ctx context.Context, s *Target, n string) (func(context.Context) error, error) {
 		if err := s.holdWrites(ctx, n); err != nil {
 			return nil, err
 		}

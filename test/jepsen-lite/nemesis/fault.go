@@ -38,6 +38,7 @@ type Fault struct {
 	Disks    bool          // it stalls disks: the cluster must have its own, and Links is set too
 	Pause    bool          // it causes stale writes, which the register must refuse
 	Takeover bool          // a quorum is left: what ran on the victims runs elsewhere before the repair
+	Unfenced bool          // neither supnode nor its guardian is left to kill, so only the main processes of commands die
 	Calm     bool          // harmless: every child must keep running
 	Released bool          // the cluster must start from the last release
 	Servers  int           // how many servers it begins with; 0 = any number

@@ -12,13 +12,14 @@ import (
 
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
+	"github.com/supnode/supnode/test/jepsen-lite/nemesis"
 )
 
 // deploy uploads a new bundle and returns the spec of a child that runs from it. If the upload
 // fails, or the round may lose acknowledged writes, the child runs without a bundle.
-func (s *Stage) deploy(ctx context.Context, id string, held time.Duration) map[string]any {
-	spec := s.Spec(id, "-launcher")
-	if !s.Cluster.Uploads || held != 0 {
+func (s *Stage) deploy(ctx context.Context, id string, f nemesis.Fault) map[string]any {
+	spec := s.Spec(id, fmt.Sprint("-launcher=", !f.Unfenced))
+	if !s.Cluster.Uploads || f.Held != 0 {
 		return spec
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.Timing.TTL/2) // the start should also meet the fault

@@ -73,7 +73,7 @@ func (c *caller) call(ctx context.Context) {
 		call.Kind = history.OpStart
 		c.made++
 		call.Value = fmt.Sprintf("%d.%d", c.number, c.made)
-		spec := c.s.Spec(call.Child, "-launcher")
+		spec := c.s.Spec(call.Child)
 		spec["args"].([]any)[0].(map[string]any)["env"] = map[string]string{"VALUE": call.Value}
 		call.Attempts, err = c.client.Do(ctx, "POST", "/v1/supervisors/"+Registers+"/children", nil, spec, &child, c.s.key())
 	case n < 85:

@@ -9,11 +9,13 @@ import (
 
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
+	"github.com/supnode/supnode/test/jepsen-lite/nemesis"
 )
 
 // churn starts and terminates children until told to stop. It then completes at least one of each
 // and resolves the last outcome. held is how long placement is delayed after the repair.
-func (s *Stage) churn(ctx context.Context, stop <-chan struct{}, held time.Duration) {
+func (s *Stage) churn(ctx context.Context, stop <-chan struct{}, f nemesis.Fault) {
+	held := f.Held
 	var mine []history.Key
 	for _, k := range s.Wanted() {
 		if churned(k) {
@@ -38,7 +40,7 @@ func (s *Stage) churn(ctx context.Context, stop <-chan struct{}, held time.Durat
 			s.churned++
 			k := history.Key{Supervisor: Pool, Child: fmt.Sprintf("x%d", s.churned)}
 			s.mu.Unlock()
-			if op := s.Operate(bounded, history.OpStart, k, s.rotate(bounded, s.deploy(bounded, k.Child, held), held)); op.Outcome == history.OK {
+			if op := s.Operate(bounded, history.OpStart, k, s.rotate(bounded, s.deploy(bounded, k.Child, f), held)); op.Outcome == history.OK {
 				mine = append(mine, k)
 				s.read(bounded, held)
 				s.awaitLife(bounded, k)
@@ -50,6 +52,16 @@ func (s *Stage) churn(ctx context.Context, stop <-chan struct{}, held time.Durat
 			mine = mine[1:]
 		}
 		cancel()
+	}
+}
+
+// removeLaunchers terminates the client's children of earlier rounds. Their workers would outlive an unfenced fault,
+// as "What is not promised" in docs/internals/protocol.md says.
+func (s *Stage) removeLaunchers(ctx context.Context) {
+	for _, k := range s.Wanted() {
+		if churned(k) {
+			s.Operate(ctx, history.OpTerminate, k, nil)
+		}
 	}
 }
 

@@ -57,6 +57,9 @@ func (s *Stage) play(ctx context.Context, f nemesis.Fault, r *history.Round) err
 			return fmt.Errorf("before the fault: %w", err)
 		}
 	}
+	if f.Unfenced {
+		s.removeLaunchers(before)
+	}
 	if err := s.Settle(before, nil); err != nil {
 		return fmt.Errorf("before the fault: %w", err)
 	}
@@ -73,7 +76,7 @@ func (s *Stage) play(ctx context.Context, f nemesis.Fault, r *history.Round) err
 	defer func() { r.Waited = float64(processorWaits()-waited) / float64(time.Since(began)) }()
 
 	stop, churned := make(chan struct{}), make(chan struct{})
-	go func() { defer close(churned); s.churn(ctx, stop, f.Held) }()
+	go func() { defer close(churned); s.churn(ctx, stop, f) }()
 	endChurn := func() {
 		close(stop)
 		<-churned
