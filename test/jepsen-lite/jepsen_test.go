@@ -14,6 +14,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 	"github.com/supnode/supnode/test/jepsen-lite/nemesis"
@@ -71,7 +72,9 @@ func setting(t *testing.T, failover string, proxied bool) rounds.Options {
 	return rounds.Options{
 		Binary: programs.Binary, Child: programs.Child, Seed: *seed, Timing: history.Timing{H: ttl / 10, TTL: ttl}, FastFailover: failover,
 		Proxied: proxied, Quiet: quiet, Log: t.Logf,
-		Rerun: fmt.Sprintf("go test -tags integration ./test/jepsen-lite -run '^%s$' -seed %d -ttl %v", t.Name(), *seed, ttl),
+		// A stall of the shared disk would be a second fault, to which the leader reacts by resigning.
+		TempDir: machine.MemoryDir(),
+		Rerun:   fmt.Sprintf("go test -tags integration ./test/jepsen-lite -run '^%s$' -seed %d -ttl %v", t.Name(), *seed, ttl),
 	}
 }
 
@@ -121,7 +124,10 @@ func stage(t *testing.T, failover string, proxied bool) (*rounds.Stage, context.
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	t.Cleanup(cancel)
 	o := setting(t, failover, proxied)
-	o.Dir = t.TempDir()
+	dir, err := os.MkdirTemp(o.TempDir, "jepsen-lite-cluster-")
+	expect.NoError(t, err)
+	t.Cleanup(func() { expect.NoError(t, os.RemoveAll(dir)) })
+	o.Dir = dir
 	s, err := rounds.Open(ctx, o)
 	if err != nil {
 		t.Fatal(err)

@@ -55,7 +55,7 @@ func mountImage(dir string, fill func(image *os.File) error) (*Disk, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	image, err := os.CreateTemp("", "supnode-disk-")
+	image, err := os.CreateTemp(MemoryDir(), "supnode-disk-") // so that it stalls only on request
 	if err != nil {
 		return nil, err
 	}

@@ -94,7 +94,7 @@ func Block(ctx context.Context, o Options, keep string, faults iter.Seq[nemesis.
 
 // withStage opens a stage in a temporary directory. run must close it.
 func withStage(ctx context.Context, o Options, run func(*Stage) Result) (res Result) {
-	dir, err := os.MkdirTemp("", "jepsen-lite-cluster-")
+	dir, err := os.MkdirTemp(o.TempDir, "jepsen-lite-cluster-")
 	if err != nil {
 		return Result{Err: err}
 	}

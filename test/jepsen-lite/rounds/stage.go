@@ -25,6 +25,7 @@ type Options struct {
 	Released      string // the supnode that the cluster begins with; empty = Binary
 	Nodes         int    // all of them servers; 0 = 3
 	Dir           string // an empty directory for the stage's files
+	TempDir       string // where blocks and scenarios create Dir; empty = os.TempDir
 	Seed          uint64
 	Turn          int    // of the clusters of one seed
 	Rerun         string // the command that reproduces the run
