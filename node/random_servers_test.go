@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"sync"
 	"testing"
 	"time"
 
@@ -80,6 +81,42 @@ func (c *randomCluster) breakReadSource(fault hostFault) {
 	if began := time.Now(); c.readSource(agent) == source || time.Since(began) > c.heartbeat {
 		c.fail("a stale read took %s, or went to the faulty server", time.Since(began))
 	}
+}
+
+func TestStaleReadLeavesSilentLeader(t *testing.T) {
+	for i := range 3 {
+		runDirected(t, 0, func(c *randomCluster) {
+			agent, leader := c.hosts[c.servers], c.hosts[i]
+			c.must("transfer", failureOnly(agent.running().TransferLeadership(c.ctx, leader.name)))
+			time.Sleep(c.ttl)
+			c.readSource(agent) // opens the connection
+			c.breakHost(leader, hostIsolated)
+			if began := time.Now(); c.readSource(agent) == leader || time.Since(began) > c.ttl*2/3 {
+				c.fail("with %s silent, the first stale read took %s", leader.name, time.Since(began))
+			}
+		})
+	}
+}
+
+func TestStaleReadKeepsItsDeadlineWhileAnotherChecksFollowers(t *testing.T) {
+	runDirected(t, defaultTTL/12, func(c *randomCluster) {
+		agent := c.hosts[c.servers]
+		source := c.readSource(agent)
+		time.Sleep(c.ttl) // the next read checks the source again
+		c.breakHost(source, hostIsolated)
+		var first sync.WaitGroup
+		defer first.Wait()
+		first.Go(func() { c.readSource(agent) })
+		time.Sleep(time.Millisecond)
+		const timeout = 50 * time.Millisecond
+		ctx, cancel := context.WithTimeout(c.ctx, timeout)
+		defer cancel()
+		began := time.Now()
+		_, err := agent.running().Read(ctx, Query{Kind: QueryNodes, Stale: true})
+		if took := time.Since(began); took > timeout {
+			c.fail("a read with a timeout of %s took %s (error %v)", timeout, took, err)
+		}
+	})
 }
 
 func TestAgentReadsFromTheLastServer(t *testing.T) {

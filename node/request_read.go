@@ -11,6 +11,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/request"
+	"github.com/supnode/supnode/node/internal/routing"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -74,32 +75,47 @@ func (n *Node) readStale(ctx context.Context, q Query) (Answer, error) {
 func (n *Node) readElsewhere(ctx context.Context, q Query, unanswered error) (Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx)+q.Wait)
 	defer cancel()
+	a, err := n.readFrom(ctx, n.router.ReadSource(ctx), q, unanswered)
+	if !errors.Is(err, errSourceChanged) {
+		return a, err
+	}
 	source := n.router.ReadSource(ctx)
+	source.Connected, q.Wait = context.Background(), 0 // the second attempt runs to its end
+	return n.readFrom(ctx, source, q, unanswered)
+}
+
+// errSourceChanged means that a read was canceled because the node's connection to the leader changed.
+var errSourceChanged = errors.New("the connection to the leader has changed")
+
+// readFrom is one attempt of readElsewhere.
+func (n *Node) readFrom(ctx context.Context, source routing.ReadSource, q Query, unanswered error) (Answer, error) {
+	if ctx.Err() != nil {
+		return Answer{}, unanswered
+	}
 	if source.MaxWait > 0 {
 		q.Wait = min(q.Wait, source.MaxWait)
 	}
+	call, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if q.Wait > 0 || source.Name != "" { // otherwise the read does not depend on the leader
+		defer context.AfterFunc(source.Connected, cancel)()
+	}
 	for _, s := range n.readCandidates(source.Name) {
-		call, interrupt := context.WithCancel(ctx)
-		stop := func() bool { return true }
-		if q.Wait > 0 {
-			stop = context.AfterFunc(source.Connected, interrupt)
-		}
 		a, err := n.readAt(call, s, q)
-		interrupted := !stop()
-		interrupt()
 		switch {
 		case hasCode(err, sup.CodeNoLeader):
 			unanswered = err
 		case err == nil || errors.As(err, new(*sup.Problem)):
 			return a, err
 		case ctx.Err() != nil:
-			if q.Wait == 0 { // otherwise a caller with a short deadline would never try another server
+			// Without the mark, a caller with a short deadline would never try another server. The deadline
+			// of an HTTP client arrives here as a cancellation.
+			if q.Wait == 0 {
 				n.peers.Book.MarkFailed(s.Name)
 			}
 			return Answer{}, unanswered
-		case interrupted:
-			q.Wait = 0
-			return n.readElsewhere(ctx, q, unanswered)
+		case call.Err() != nil:
+			return Answer{}, errSourceChanged
 		}
 		n.peers.Book.MarkFailed(s.Name)
 		q.Wait = min(q.Wait, followAgain) // the next server may be out of date

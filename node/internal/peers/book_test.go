@@ -52,3 +52,17 @@ func TestClientsAreNotReferredToAWildcardAddress(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedServerIsTriedLastUntilItAnswers(t *testing.T) {
+	t.Parallel()
+	n1, n2 := Server{"n1", "localhost:7101"}, Server{"n2", "localhost:7102"}
+	b := NewBook([]Server{n1, n2}, nil)
+	b.MarkFailed(n1.Name)
+	if got := b.ByHealth(); !slices.Equal(got, []Server{n2, n1}) {
+		t.Errorf("after n1 has failed, the order is %v", got)
+	}
+	b.MarkReachable(n1.Name, n1.Addr)
+	if got := b.ByHealth(); !slices.Equal(got, []Server{n1, n2}) {
+		t.Errorf("after n1 has answered, the order is %v", got)
+	}
+}

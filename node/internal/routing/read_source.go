@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/supnode/supnode/internal/bubble"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -26,7 +25,7 @@ type ReadSource struct {
 
 // sourceChoice holds the result of the last check.
 type sourceChoice struct {
-	mu        bubble.Mutex // guards the fields below, and is held during a check
+	lock      chan struct{} // guards the fields below, and is held during a check
 	name      sup.NodeName
 	leader    sup.NodeName // at the time of the check
 	checkedAt time.Time
@@ -44,8 +43,12 @@ func (r *Router) ReadSource(ctx context.Context) ReadSource {
 		return ReadSource{Name: leader, Connected: connected}
 	}
 	s := &r.source
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	select {
+	case s.lock <- struct{}{}:
+		defer func() { <-s.lock }()
+	case <-ctx.Done():
+		return ReadSource{Connected: connected, MaxWait: ttl}
+	}
 	if s.leader != leader || time.Since(s.checkedAt) >= ttl || r.peers.Book.HasFailed(s.name) {
 		s.name = r.firstCurrent(ctx, r.sourceCandidates(leader, s.name, sparesLeader))
 		if ctx.Err() == nil {

@@ -63,6 +63,7 @@ type Router struct {
 func New(n Node, p *peers.Client, life *lifetime.Lifetime, log hclog.Logger) *Router {
 	r := &Router{node: n, peers: p, life: life, log: log, held: newHeldStreams(), streams: make(chan *stream)}
 	r.connection.Store(newConnection(""))
+	r.source.lock = make(chan struct{}, 1)
 	return r
 }
 
