@@ -102,24 +102,30 @@ func (c *cell) pauses() *pause.Clock { return c.slot.sys.pauses }
 
 func (c *cell) is(p phase) bool { return c.phase.Load() == uint32(p) }
 
-// post queues a message and schedules the cell.
+// post queues a cast and schedules the cell.
 func (c *cell) post(e envelope) error { return c.postDuring(running, running, e) }
 
 // postDuring is like post, but accepts the message in the phases from first to last.
 func (c *cell) postDuring(first, last phase, e envelope) error {
 	wasIdle, err := c.queue(first, last, e)
 	if wasIdle {
-		c.slot.sys.workers.work(c)
+		c.slot.sys.workers.work(Turn{cell: c})
 	}
 	return err
 }
 
-// queue queues a message. If wasIdle is true, the caller must schedule the cell.
+// queue queues a message. If wasIdle is true, the caller must schedule the cell. A call to an idle
+// cell is not queued but travels in the caller's Turn, which saves a buffer and a lock.
 func (c *cell) queue(first, last phase, e envelope) (wasIdle bool, err error) {
 	c.mu.Lock()
 	if p := phase(c.phase.Load()); p < first || p > last {
 		c.mu.Unlock()
 		return false, errEnded
+	}
+	if e.call != nil && !c.busy { // the mailbox is empty, so the call overtakes nothing
+		c.busy = true
+		c.mu.Unlock()
+		return true, nil
 	}
 	in := c.in
 	if in == nil {
@@ -168,7 +174,7 @@ func (c *cell) postAll(r *Room, more *buffer) error {
 	c.mu.Unlock()
 	c.slot.sys.buffers.put(more)
 	if start {
-		c.slot.sys.workers.work(c)
+		c.slot.sys.workers.work(Turn{cell: c})
 	}
 	return nil
 }
@@ -184,8 +190,9 @@ func (c *cell) drop(n int) {
 	c.in.s = slices.Delete(c.in.s, 0, n)
 }
 
-// work processes the mailbox. If the behavior calls runtime.Goexit, the incarnation crashes.
-func (c *cell) work() {
+// work handles first, unless it is zero, and then the mailbox. If the behavior calls runtime.Goexit,
+// the incarnation crashes.
+func (c *cell) work(first envelope) {
 	pprof.SetGoroutineLabels(c.behavior.labels) // replace the labels inherited from the sender
 	returned := false
 	defer func() {
@@ -193,13 +200,20 @@ func (c *cell) work() {
 			c.exited()
 		}
 	}()
-	c.batches()
+	hasCall := first.call != nil
+	if hasCall {
+		batch := []envelope{first}
+		done := c.handle(batch)
+		c.slot.sys.dropAll(batch[done:])
+	}
+	c.batches(hasCall)
 	returned = true
 }
 
 // batches handles messages until the mailbox is empty or the incarnation stops. It alternates
-// between two buffers and releases both when it goes idle.
-func (c *cell) batches() {
+// between two buffers and releases both when it goes idle. handled reports whether the caller has
+// already handled a message.
+func (c *cell) batches(handled bool) {
 	var spare *buffer
 	for {
 		c.mu.Lock()
@@ -215,7 +229,7 @@ func (c *cell) batches() {
 		}
 		if empty {
 			if m := c.more; m != nil && m.idle != nil {
-				m.idle.restart(spare != nil)
+				m.idle.restart(handled)
 			}
 			c.in, c.busy = nil, false
 			c.mu.Unlock()
@@ -229,7 +243,7 @@ func (c *cell) batches() {
 		done := c.handle(in.s)
 		c.slot.sys.dropAll(in.s[done:])
 		in.empty()
-		spare = in
+		spare, handled = in, true
 	}
 }
 
@@ -531,7 +545,7 @@ func (c *cell) advance(p phase) {
 func (c *cell) schedule() {
 	if !c.busy {
 		c.busy = true
-		go c.work()
+		go c.work(envelope{})
 	}
 }
 

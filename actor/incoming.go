@@ -80,7 +80,10 @@ func (s *System) Deliver(deadline time.Time, to Ref, in Incoming) (Delivered, er
 // Turn is the obligation to process a mailbox that was idle. Its holder must call Start or Run.
 //
 // Deprecated: Only the runtime of a node needs this type.
-type Turn struct{ cell *cell }
+type Turn struct {
+	cell  *cell
+	first envelope // the call that found the cell idle, or zero; it precedes the mailbox
+}
 
 // None reports whether there is nothing to run.
 func (t Turn) None() bool { return t.cell == nil }
@@ -88,13 +91,13 @@ func (t Turn) None() bool { return t.cell == nil }
 // Start processes the mailbox on another goroutine.
 func (t Turn) Start() {
 	if t.cell != nil {
-		t.cell.slot.sys.workers.work(t.cell)
+		t.cell.slot.sys.workers.work(t)
 	}
 }
 
 // Run processes the mailbox on the calling goroutine. The actor may block or call runtime.Goexit.
 func (t Turn) Run() {
-	t.cell.work()
+	t.cell.work(t.first)
 	pprof.SetGoroutineLabels(context.Background())
 }
 
@@ -121,10 +124,11 @@ func (s *System) DeliverFor(by Asker, id uint64, deadline time.Time, to Ref, in 
 		k.relayed = s.pauses.Time()
 	}
 	d := Delivered{s, k, k.state.Load()} // k may be recycled as soon as it is queued
-	wasIdle, err := c.queue(running, running, envelope{Message: m, call: k})
+	e := envelope{Message: m, call: k}
+	wasIdle, err := c.queue(running, running, e)
 	switch {
 	case err == nil && wasIdle:
-		return d, Turn{c}, nil
+		return d, Turn{c, e}, nil
 	case err == nil:
 		return d, Turn{}, nil
 	case err == ErrBusy:

@@ -65,7 +65,7 @@ func (c *cell) start(b Behavior, args Args, timeout time.Duration) {
 		c.phase.Store(uint32(running))
 		c.mu.Unlock()
 		c.slot.sys.publish(c)
-		c.batches()
+		c.batches(false)
 		return
 	}
 	c.mu.Unlock()

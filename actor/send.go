@@ -24,7 +24,7 @@ func (s *System) cast(ctx context.Context, sl *slot, inc Incarnation, from sende
 	wasIdle, err := c.queue(starting, last, envelope{Message: m})
 	switch {
 	case wasIdle:
-		s.workers.work(c)
+		s.workers.work(Turn{cell: c})
 	case err == nil:
 	case err == ErrBusy:
 		s.busy.Add(1)
@@ -118,12 +118,17 @@ func (s *System) ask(ctx context.Context, c *cell, deadline time.Time, ch *chain
 	if s.o.Encode {
 		k.form = asWire
 	}
-	if err := c.post(envelope{Message: m, call: k}); err != nil {
+	e := envelope{Message: m, call: k}
+	wasIdle, err := c.queue(running, running, e)
+	if err != nil {
 		s.calls.put(k)
 		if err == ErrBusy {
 			s.busy.Add(1)
 		}
 		return nil, err
+	}
+	if wasIdle {
+		s.workers.work(Turn{c, e})
 	}
 	done := ctx.Done()
 	_, bounded := ctx.Deadline()

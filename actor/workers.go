@@ -8,34 +8,37 @@ const keptWorkers = 64
 // workers is a goroutine pool. Reusing goroutines avoids growing their stacks again.
 type workers struct {
 	mu     sync.Mutex // guards what follows
-	idle   []chan *cell
+	idle   []chan Turn
 	closed bool
 }
 
-// work processes c's mailbox on a worker goroutine.
-func (w *workers) work(c *cell) {
+// work runs t on a worker goroutine.
+func (w *workers) work(t Turn) {
 	w.mu.Lock()
 	if n := len(w.idle); n > 0 {
 		next := w.idle[n-1]
 		w.idle = w.idle[:n-1]
 		w.mu.Unlock()
-		next <- c
+		next <- t
 		return
 	}
 	w.mu.Unlock()
-	go func() {
-		next := make(chan *cell, 1)
-		for ; c != nil; c = <-next {
-			c.work()
-			if !w.keep(next) {
-				return
-			}
+	go w.run(t)
+}
+
+// run is the goroutine of a worker.
+func (w *workers) run(t Turn) {
+	next := make(chan Turn, 1)
+	for ; !t.None(); t = <-next {
+		t.cell.work(t.first)
+		if !w.keep(next) {
+			return
 		}
-	}()
+	}
 }
 
 // keep parks an idle worker. It reports false if the worker should exit.
-func (w *workers) keep(next chan *cell) bool {
+func (w *workers) keep(next chan Turn) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.closed || len(w.idle) >= keptWorkers {
