@@ -75,26 +75,39 @@ func ServeGate(ctx context.Context, listener syscall.Conn, admit func(to netip.A
 		{Type: configMask, Data: []byte{3: failOpen}}, {Type: configFlags, Data: []byte{3: failOpen}},
 	}))
 	var held sync.Map // of syn
+	decide := func(m netlink.Message) {
+		id, packet := parseQueued(m.Data)
+		verdict, mark := byte(verdictDrop), byte(0)
+		if _, retransmitted := held.LoadOrStore(packet, nil); !retransmitted {
+			if verdict = verdictAccept; !admit(packet.to) {
+				mark = 1
+			}
+			held.Delete(packet)
+		}
+		_ = sendToQueue(conn, messageVerdict, []netlink.Attribute{ // the client retransmits
+			{Type: packetVerdict, Data: append([]byte{3: verdict}, id[:]...)}, {Type: packetMark, Data: []byte{3: mark}},
+		})
+	}
 	var decisions sync.WaitGroup
 	defer decisions.Wait()
+	// One goroutine is reused, because a new one grows its stack several times while the client waits.
+	worker := make(chan netlink.Message)
+	defer close(worker)
+	decisions.Go(func() {
+		for m := range worker {
+			decide(m)
+		}
+	})
 	// A verdict causes ENOENT if the kernel has dropped the packet, as it does when an interface goes down.
 	for err == nil || errors.Is(err, unix.ENOENT) {
 		var messages []netlink.Message
 		messages, err = conn.Receive()
 		for _, m := range messages {
-			decisions.Go(func() {
-				id, packet := parseQueued(m.Data)
-				verdict, mark := byte(verdictDrop), byte(0)
-				if _, retransmitted := held.LoadOrStore(packet, nil); !retransmitted {
-					if verdict = verdictAccept; !admit(packet.to) {
-						mark = 1
-					}
-					held.Delete(packet)
-				}
-				_ = sendToQueue(conn, messageVerdict, []netlink.Attribute{ // the client retransmits
-					{Type: packetVerdict, Data: append([]byte{3: verdict}, id[:]...)}, {Type: packetMark, Data: []byte{3: mark}},
-				})
-			})
+			select {
+			case worker <- m:
+			default: // a decision can take seconds, and must not delay the others
+				decisions.Go(func() { decide(m) })
+			}
 		}
 	}
 	if ctx.Err() != nil {

@@ -29,12 +29,21 @@ func containerInit(conmon int) int {
 	return 0
 }
 
+// openNamespace is like os.Open, without the system calls that try to add the file to the poller.
+func openNamespace(path string) (*os.File, error) {
+	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return nil, &os.PathError{Op: "open", Path: path, Err: err}
+	}
+	return os.NewFile(uintptr(fd), path), nil
+}
+
 // inNetwork calls f on a thread in a network namespace.
 func inNetwork(namespace *os.File, f func()) error {
 	result := make(chan error)
 	go func() {
 		runtime.LockOSThread() // if the thread cannot return to its own namespace, it stays locked and exits
-		own, err := os.Open("/proc/thread-self/ns/net")
+		own, err := openNamespace("/proc/thread-self/ns/net")
 		if err == nil {
 			defer own.Close()
 			err = os.NewSyscallError("setns", unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET))

@@ -10,7 +10,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"time"
 
@@ -132,14 +131,13 @@ func (r *Route) enter(f func()) error {
 		f()
 		return nil
 	}
-	fd, err := unix.Open(proc.Path(r.Init, "ns/net"), unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	namespace, err := openNamespace(proc.Path(r.Init, "ns/net"))
 	if err != nil {
 		return err
 	}
-	namespace := os.NewFile(uintptr(fd), "network")
 	defer namespace.Close()
 	var network unix.Stat_t
-	if unix.Fstat(fd, &network) != nil || network.Ino != r.Network { // the PID was reused
+	if unix.Fstat(int(namespace.Fd()), &network) != nil || network.Ino != r.Network { // the PID was reused
 		return podman.ErrNotRunning
 	}
 	return inNetwork(namespace, f)
