@@ -98,6 +98,36 @@ func TestStaleReadLeavesSilentLeader(t *testing.T) {
 	}
 }
 
+func TestStaleReadLeavesSilentLeaderWithoutSuccessor(t *testing.T) {
+	runDirected(t, 0, func(c *randomCluster) {
+		agent, leader, survivor := c.hosts[c.servers], c.hosts[0], c.hosts[1]
+		c.must("transfer", failureOnly(agent.running().TransferLeadership(c.ctx, leader.name)))
+		time.Sleep(c.ttl)
+		c.readSource(agent) // opens the connection
+		c.breakHost(leader, hostIsolated)
+		c.breakHost(c.hosts[2], hostIsolated)
+		if began := time.Now(); c.readSource(agent) != survivor || time.Since(began) > staleReadTimeout+c.heartbeat {
+			c.fail("the first stale read took %s", time.Since(began))
+		}
+	})
+}
+
+func TestCanceledCheckOfFollowersIsRepeated(t *testing.T) {
+	runDirected(t, defaultTTL/12, func(c *randomCluster) {
+		agent := c.hosts[c.servers]
+		n := agent.running()
+		n.peers.Book.MarkFailed(c.readSource(agent).name)
+		ctx, cancel := context.WithTimeout(c.ctx, time.Nanosecond)
+		defer cancel()
+		if source := n.router.ReadSource(ctx); source.Name != "" {
+			c.fail("the check chose %s without a round trip", source.Name)
+		}
+		if n.router.ReadSource(c.ctx).Name == "" {
+			c.fail("the agent has no source after a canceled check")
+		}
+	})
+}
+
 func TestStaleReadKeepsItsDeadlineWhileAnotherChecksFollowers(t *testing.T) {
 	runDirected(t, defaultTTL/12, func(c *randomCluster) {
 		agent := c.hosts[c.servers]
@@ -113,7 +143,7 @@ func TestStaleReadKeepsItsDeadlineWhileAnotherChecksFollowers(t *testing.T) {
 		defer cancel()
 		began := time.Now()
 		_, err := agent.running().Read(ctx, Query{Kind: QueryNodes, Stale: true})
-		if took := time.Since(began); took > timeout {
+		if took := time.Since(began); took != timeout || !hasCode(err, sup.CodeNoLeader) {
 			c.fail("a read with a timeout of %s took %s (error %v)", timeout, took, err)
 		}
 	})

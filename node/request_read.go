@@ -79,6 +79,8 @@ func (n *Node) readElsewhere(ctx context.Context, q Query, unanswered error) (An
 	if !errors.Is(err, errSourceChanged) {
 		return a, err
 	}
+	ctx, cancel = context.WithTimeout(ctx, request.LeaderTimeout(ctx))
+	defer cancel()
 	source := n.router.ReadSource(ctx)
 	source.Connected, q.Wait = context.Background(), 0 // the second attempt runs to its end
 	return n.readFrom(ctx, source, q, unanswered)
@@ -115,6 +117,9 @@ func (n *Node) readFrom(ctx context.Context, source routing.ReadSource, q Query,
 			}
 			return Answer{}, unanswered
 		case call.Err() != nil:
+			if q.Wait == 0 && s.Name == source.Name { // the former leader owed an answer at once
+				n.peers.Book.MarkFailed(s.Name)
+			}
 			return Answer{}, errSourceChanged
 		}
 		n.peers.Book.MarkFailed(s.Name)

@@ -51,8 +51,9 @@ func (r *Router) ReadSource(ctx context.Context) ReadSource {
 	}
 	if s.leader != leader || time.Since(s.checkedAt) >= ttl || r.peers.Book.HasFailed(s.name) {
 		s.name = r.firstCurrent(ctx, r.sourceCandidates(leader, s.name, sparesLeader))
-		if ctx.Err() == nil {
-			s.leader, s.checkedAt = leader, time.Now()
+		s.leader, s.checkedAt = leader, time.Now()
+		if ctx.Err() != nil { // the next read must finish the check
+			s.checkedAt = time.Time{}
 		}
 	}
 	// Canceling a call can close its connection, and an election is the worst time for a new handshake.
