@@ -102,14 +102,14 @@ func (c *cell) pauses() *pause.Clock { return c.slot.sys.pauses }
 
 func (c *cell) is(p phase) bool { return c.phase.Load() == uint32(p) }
 
-// post queues a cast and schedules the cell.
+// post queues a message and schedules the cell.
 func (c *cell) post(e envelope) error { return c.postDuring(running, running, e) }
 
 // postDuring is like post, but accepts the message in the phases from first to last.
 func (c *cell) postDuring(first, last phase, e envelope) error {
 	wasIdle, err := c.queue(first, last, e)
 	if wasIdle {
-		c.slot.sys.workers.work(Turn{cell: c})
+		c.slot.sys.workers.work(Turn{c, e})
 	}
 	return err
 }
@@ -190,7 +190,7 @@ func (c *cell) drop(n int) {
 	c.in.s = slices.Delete(c.in.s, 0, n)
 }
 
-// work handles first, unless it is zero, and then the mailbox. If the behavior calls runtime.Goexit,
+// work handles first, if it is a call, and then the mailbox. If the behavior calls runtime.Goexit,
 // the incarnation crashes.
 func (c *cell) work(first envelope) {
 	pprof.SetGoroutineLabels(c.behavior.labels) // replace the labels inherited from the sender

@@ -82,7 +82,7 @@ func (s *System) Deliver(deadline time.Time, to Ref, in Incoming) (Delivered, er
 // Deprecated: Only the runtime of a node needs this type.
 type Turn struct {
 	cell  *cell
-	first envelope // the call that found the cell idle, or zero; it precedes the mailbox
+	first envelope // what found the cell idle; if it is a call, it is not in the mailbox and precedes it
 }
 
 // None reports whether there is nothing to run.

@@ -118,17 +118,12 @@ func (s *System) ask(ctx context.Context, c *cell, deadline time.Time, ch *chain
 	if s.o.Encode {
 		k.form = asWire
 	}
-	e := envelope{Message: m, call: k}
-	wasIdle, err := c.queue(running, running, e)
-	if err != nil {
+	if err := c.post(envelope{Message: m, call: k}); err != nil {
 		s.calls.put(k)
 		if err == ErrBusy {
 			s.busy.Add(1)
 		}
 		return nil, err
-	}
-	if wasIdle {
-		s.workers.work(Turn{c, e})
 	}
 	done := ctx.Done()
 	_, bounded := ctx.Deadline()
