@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 
 	"golang.org/x/sys/unix"
 )
@@ -55,7 +56,7 @@ func mountImage(dir string, fill func(image *os.File) error) (*Disk, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	image, err := os.CreateTemp(MemoryDir(), "supnode-disk-") // so that it stalls only on request
+	image, err := os.CreateTemp(filepath.Dir(dir), "supnode-disk-") // in memory if dir is
 	if err != nil {
 		return nil, err
 	}
