@@ -207,6 +207,7 @@ func (s *Sup) takeOver() {
 		case ch.part == replaced:
 			s.recreate(ch, spec)
 		}
+		ch.rank = s.nextRank()
 		ordered = append(ordered, ch)
 	}
 	s.Children = ordered

@@ -38,6 +38,7 @@ type Child struct {
 	sup  *Sup
 	own  *Sup // of a child that is a supervisor, while its tree is up
 	Spec sup.ChildSpec
+	rank int // increases along the start order
 
 	State       State
 	Node        sup.NodeName // of Placed, Running, Stopping

@@ -13,6 +13,7 @@ import (
 // place saves a replaced child so that it can be restored.
 type place struct {
 	spec      sup.ChildSpec
+	rank      int
 	idle      bool // it had exited
 	down      bool // it was due but not running
 	hand      bool // it was stopped manually
@@ -22,7 +23,7 @@ type place struct {
 
 func (s *Sup) place(ch *Child) *place {
 	waits := ch.due || ch.State == Wanted
-	return &place{spec: ch.Spec, idle: ch.State == Down && !waits, down: waits, hand: ch.byHand, exit: ch.Exit}
+	return &place{spec: ch.Spec, rank: ch.rank, idle: ch.State == Down && !waits, down: waits, hand: ch.byHand, exit: ch.Exit}
 }
 
 // singly reports whether a change is under way that replaces children one by one.
@@ -117,7 +118,8 @@ func (s *Sup) restore(ch *Child, was *place, code sup.Code) {
 		ch.answer(code)
 		if s.remove(ch); was != nil {
 			restored := s.add(was.spec)
-			restored.turn, restored.Started = ch.turn, true
+			restored.turn, restored.Started, restored.rank = ch.turn, true, was.rank
+			slices.SortFunc(s.Children, func(a, b *Child) int { return a.rank - b.rank })
 		}
 		return
 	}

@@ -29,6 +29,7 @@ type Sup struct {
 	previous *Sup   // the stopped supervisor that returns if this one fails to start
 	created  uint64 // the entry
 	returned uint64 // the entry in which a failed start released the name
+	lastRank int    // of its children
 
 	Op       op
 	change   *manifest // of applying
@@ -89,9 +90,14 @@ func (s *Sup) child(id sup.ChildID) *Child {
 }
 
 func (s *Sup) add(spec sup.ChildSpec) *Child {
-	ch := &Child{sup: s, Spec: spec, State: Down, due: true}
+	ch := &Child{sup: s, Spec: spec, rank: s.nextRank(), State: Down, due: true}
 	s.Children = append(s.Children, ch)
 	return ch
+}
+
+func (s *Sup) nextRank() int {
+	s.lastRank++
+	return s.lastRank
 }
 
 // remove deletes a child's record and ends all waits for it.
