@@ -84,7 +84,7 @@ func checkLostServerIsUnknown(t tb) {
 func checkServerCannotBeReplaced(t tb) {
 	p := &player{world: newWorldOf(t, 1)}
 	p.run("servers n1 | register n1 voter=y id=other")
-	if problem := p.last.Results[0].Problem; problem == nil || strings.Contains(problem.Detail, "servers replace") {
+	if problem := p.last.Results[0].Problem; problem == nil || strings.Contains(problem.Detail, "supnode servers") {
 		t.Fatalf("version 1 answers a server with a new disk: %v", problem)
 	}
 }
