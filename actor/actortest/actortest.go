@@ -153,11 +153,23 @@ func begin(t testing.TB, b actor.Behavior, o actorhost.Options, from saved, args
 	if err := a.system.Spawn(spec); err != nil {
 		return nil, err
 	}
+	if err := a.awaitInit(); err != nil {
+		return nil, err
+	}
+	return a, nil
+}
+
+// awaitInit returns the result of init. An actor that has started may already have exited too.
+func (a *Actor) awaitInit() error {
 	select {
 	case <-a.started:
-		return a, nil
 	case <-a.alive.Done():
-		return nil, errors.New(a.exit.Detail)
+	}
+	select {
+	case <-a.started:
+		return nil
+	default:
+		return errors.New(a.exit.Detail)
 	}
 }
 
