@@ -80,6 +80,17 @@ func exportApplies(g *scenario, rec *Supervisor) {
 		g.Fatalf("no export: %v", err)
 	}
 	prepared, wrong := m.Prepared()
+	if t := g.s.trees.Get(appName); wrong != nil && t != nil && t.manifest() == nil && len(t.Attempted) > 0 {
+		// No revision decides the conflict, so the export must leave the choice to the user (live-change.md).
+		current, _ := g.s.Manifest(appName, 0)
+		exported := specsByID(&m)
+		for _, c := range current.Children {
+			if exported[c.ManifestID()] == nil {
+				g.Fatalf("the export omits %s\n%s", c.ID, compact(m))
+			}
+		}
+		return
+	}
 	if wrong != nil {
 		g.Fatalf("the export is invalid: %v\n%s", wrong, compact(m))
 	}
