@@ -120,9 +120,9 @@ func TestForwardFollowsCommand(t *testing.T) {
 	if _, err := io.ReadFull(r, make([]byte, 12)); err != nil {
 		t.Fatal(err)
 	}
-	soon, enough := context.WithTimeout(t.Context(), 3*time.Second)
+	soon, enough := context.WithTimeout(t.Context(), 4*time.Second)
 	defer enough()
-	if _, err := c.Node(through).Connect(soon, supervisor.Key{Supervisor: "pool", Child: "db"}, "", machine.Base(1)+1); !errors.As(err, new(*supervisor.NotListeningError)) {
+	if _, err := c.Node(through).Connect(lateContext{soon}, supervisor.Key{Supervisor: "pool", Child: "db"}, "", machine.Base(1)+1); !errors.As(err, new(*supervisor.NotListeningError)) {
 		t.Errorf("port without a listener: %v", err)
 	}
 	c.Kill(first)
@@ -142,4 +142,12 @@ func TestForwardFollowsCommand(t *testing.T) {
 		t.Errorf("%q %v", text, err)
 	}
 	conn.Close()
+}
+
+// lateContext is done a second after its deadline, like a context whose timer waits for the CPU.
+type lateContext struct{ context.Context }
+
+func (c lateContext) Deadline() (time.Time, bool) {
+	deadline, ok := c.Context.Deadline()
+	return deadline.Add(-time.Second), ok
 }

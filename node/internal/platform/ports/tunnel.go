@@ -189,7 +189,9 @@ func (s *Service) Connect(ctx context.Context, k sup.Key, name string, port int)
 	var lastErr error // more informative than the error of a canceled attempt
 	for pause := proxy.MinRetry; ; pause = min(2*pause, proxy.MaxRetry) {
 		t, err := firstEndpoint(ctx, r, s.connect)
-		if err != nil && lastErr != nil && ctx.Err() != nil {
+		deadline, bounded := ctx.Deadline()
+		overdue := bounded && !time.Now().Before(deadline) // the other node may notice that before ctx does
+		if err != nil && lastErr != nil && (overdue || ctx.Err() != nil) {
 			return nil, lastErr
 		}
 		switch lastErr = err; codeOf(err) {
