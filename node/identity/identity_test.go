@@ -21,6 +21,7 @@ import (
 
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
+	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // TestMain is also the second process: with holdDir set it opens that directory, says so, and waits for its input to end.
@@ -173,12 +174,14 @@ func TestStartWaitsForPreviousProcess(t *testing.T) {
 	}
 	i.Close()
 	again := hold(t, dir)
-	began := time.Now()
-	_, err = Open(context.Background(), Options{Dir: dir, Name: "n1", Wait: time.Second})
-	expect.Error(t, err, "(waited ", "process "+strconv.Itoa(again.cmd.Process.Pid))
-	if d := time.Since(began); d < time.Second || d > 8*time.Second {
-		t.Errorf("the wait of a second took %v", d)
-	}
+	virtualtime.Test(t, func(t *testing.T) { // virtual time leaves out the search of /proc, which depends on the machine
+		began := time.Now()
+		_, err := Open(context.Background(), Options{Dir: dir, Name: "n1", Wait: time.Second})
+		expect.Error(t, err, "(waited 1s)", "process "+strconv.Itoa(again.cmd.Process.Pid))
+		if d := time.Since(began); d < time.Second || d > time.Second+lockPoll {
+			t.Errorf("the wait of a second took %v", d)
+		}
+	})
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	_, err = Open(ctx, Options{Dir: dir, Name: "n1", Wait: time.Hour})
