@@ -138,7 +138,7 @@ func changeSurvivesItsLeader(d *scenario) {
 		answers <- answer{changes, err}
 	}()
 	d.until("b to stop", func() error { return d.is("b", "stopping") })
-	killed := d.killLeader()
+	d.killAsLeader(leader)
 	got := <-answers
 	expect.NoError(d.t, got.err)
 	if want := []string{"stop c", "restart b", "start d"}; !slices.Equal(got.changes, want) {
@@ -150,7 +150,7 @@ func changeSurvivesItsLeader(d *scenario) {
 	d.endedBefore("b", now["c"][0], now["b"][0])
 	d.startedInOrder("b", "d")
 	d.checkStarts(before, map[string]int{"a": 0, "b": 1, "c": 0, "d": 1})
-	d.restartNode(killed)
+	d.restartNode(leader)
 	d.end()
 }
 

@@ -299,13 +299,15 @@ func (d *scenario) end() {
 	expect.NoError(d.t, d.API.StopSupervisor(d.Ctx, d.name, d.name+"-end"))
 }
 
-// killLeader kills the leader and returns its name; it is not started again.
-func (d *scenario) killLeader() string {
+// killAsLeader kills a server while it leads. A scenario places its children on the other servers, and
+// a slow disk may have moved the leadership to one of them since.
+func (d *scenario) killAsLeader(server string) {
 	d.t.Helper()
-	leader, err := d.Leader(d.Ctx)
-	expect.NoError(d.t, err)
-	expect.NoError(d.t, d.Node(leader).Kill())
-	return leader
+	d.until(server+" to lead", func() error {
+		_, err := d.API.Do(d.Ctx, "POST", "/v1/raft/transfer-leadership", url.Values{"to": {server}}, nil, nil, "")
+		return err
+	})
+	expect.NoError(d.t, d.Node(server).Kill())
 }
 
 // restartNode starts a node again and waits until it is ready.

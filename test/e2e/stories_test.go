@@ -336,7 +336,7 @@ func TestGroupRestartSurvivesItsLeader(t *testing.T) {
 	before := d.lives()
 	d.crash("c")
 	d.until("b to stop", func() error { return d.is("b", "stopping") })
-	killed := d.killLeader()
+	d.killAsLeader(leader)
 	d.awaitRestart(before, "a", "b", "c", "d")
 	d.running("a", "b", "c", "d")
 	now := d.lives()
@@ -347,7 +347,7 @@ func TestGroupRestartSurvivesItsLeader(t *testing.T) {
 	if got := d.supervisor(); got.RestartsInWindow != 1 {
 		t.Errorf("the group restart counts %d in the window", got.RestartsInWindow)
 	}
-	d.restartNode(killed)
+	d.restartNode(leader)
 }
 
 // S20: the wait is replicated: a new leader neither forgets nor restarts it.
@@ -363,13 +363,13 @@ func TestRule_S20_BackoffSurvivesLeader(t *testing.T) {
 		"backoff": map[string]any{"initial": wait.String(), "max": "10s", "factor": 2, "jitter": 0, "reset_after": "1m"}}})
 	before := d.lives()
 	d.crash("a")
-	killed := d.killLeader()
+	d.killAsLeader(leader)
 	d.awaitRestart(before, "a")
 	now := d.lives()["a"]
 	// Cluster time pauses without a leader, which can extend the backoff.
 	if took := now[1].Start.Sub(now[0].Last()); took < wait || took > wait+timing.Takeover()+machine.Stretch(2*time.Second) {
 		t.Errorf("backoff was %v, want %v", took, wait)
 	}
-	d.restartNode(killed)
+	d.restartNode(leader)
 	d.running("a")
 }

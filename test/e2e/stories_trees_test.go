@@ -194,7 +194,7 @@ func TestSubtreeRestartSurvivesItsLeader(t *testing.T) {
 	before := d.lives()
 	d.crash("d1") // one too many: db stops by itself
 	d.until("d2 to stop", func() error { return d.of("db").is("d2", "stopping") })
-	killed := d.killLeader()
+	d.killAsLeader(leader)
 	d.awaitRestart(before, "d1", "d2", "d3", "b")
 	d.running("a", "db", "b")
 	d.of("db").running("d1", "d2", "d3")
@@ -206,6 +206,6 @@ func TestSubtreeRestartSurvivesItsLeader(t *testing.T) {
 	if got := d.supervisor(); got.RestartsInWindow != 1 {
 		d.t.Errorf("the restart of the subtree counts %d in the window", got.RestartsInWindow)
 	}
-	d.restartNode(killed)
+	d.restartNode(leader)
 	d.end()
 }
