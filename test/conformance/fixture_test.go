@@ -20,6 +20,7 @@ import (
 
 func TestMain(m *testing.M) {
 	machine.CollectLessOften()
+	machine.KeepTempDirsInMemory() // a stalled disk changes the leader, and can end a lease
 	goleak.VerifyTestMain(m)
 }
 

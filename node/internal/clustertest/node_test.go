@@ -34,6 +34,7 @@ func TestMain(m *testing.M) {
 	if machine.Integration {
 		machine.Parallel = 12 // many of the slow tests wait for a lease to expire
 	}
+	machine.KeepTempDirsInMemory() // a stalled disk changes the leader, and can end a lease
 	machine.Share()
 	goleak.VerifyTestMain(m)
 }
