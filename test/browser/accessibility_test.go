@@ -94,10 +94,7 @@ func (b *tab) check(where string, full bool) {
 	for _, fault := range found {
 		b.t.Errorf("%s: %s", where, fault)
 	}
-	tree, err := chromedp.Call(b.ctx, accessibility.GetFullAXTree, accessibility.GetFullAXTreeParams{})
-	if err != nil {
-		b.t.Fatal(err)
-	}
+	tree := call(b, accessibility.GetFullAXTree, accessibility.GetFullAXTreeParams{})
 	named := map[string]bool{"button": true, "link": true, "textbox": true, "searchbox": true, "combobox": true, "checkbox": true, "image": true, "img": true,
 		"heading": true, "dialog": true, "table": true, "listbox": true, "option": true, "log": true, "columnheader": true, "Canvas": true}
 	checked := 0

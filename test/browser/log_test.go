@@ -63,13 +63,15 @@ func TestLogFloodKeepsPageResponsive(t *testing.T) {
 	c := start(t)
 	c.ask("POST", "/v1/supervisors", `{"name": "shop", "children": [`+
 		command("chatty", `n=0; while :; do n=$((n+1)); yes "GET /item/$n 200" | head -n 3000; sleep 0.1; done`)+`]}`)
-	b := open(t, c.page("n1")+"#/child/shop/chatty")
-	b.sees(".log", "GET /item/")
+	show := func() *tab {
+		b := open(t, c.page("n1")+"#/child/shop/chatty")
+		b.sees(".log", "GET /item/")
+		return b
+	}
+	b := show()
 	last := `Number(document.querySelector(".log").lastElementChild.textContent.match(/\d+/)?.[0] ?? 0)`
 	before := eval[int](b, last)
-	if took := b.frame(); took > 50 {
-		t.Errorf("a frame takes %.0f ms", took)
-	}
+	b = checkFrameTime(b, show)
 	b.slow(max(1, 10/float64(machine.Load())))
 	b.until("more log output", fmt.Sprintf(`%s > %d`, last, before+100))
 	if lost := eval[string](b, `document.querySelector(".banner")?.innerText ?? ""`); lost != "" {

@@ -4,54 +4,12 @@ package browser
 
 import (
 	"fmt"
-	"math"
 	"strings"
 	"testing"
 
-	"github.com/chromedp/cdproto/cdp"
-	"github.com/chromedp/cdproto/performance"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 )
-
-// scrolls scrolls through a list by one screen per frame.
-const scrolls = `new Promise((done) => {
-	let left = 60;
-	const step = () => {
-		scrollBy(0, 900);
-		left-- > 0 ? requestAnimationFrame(step) : done(0);
-	};
-	requestAnimationFrame(step);
-})`
-
-// frame returns the page's CPU time per frame while scrolling, in ms. It takes the minimum of
-// several samples, because other load on the machine inflates them.
-func (b *tab) frame() float64 {
-	b.t.Helper()
-	busy := func() (ms float64) {
-		got, err := chromedp.Call(b.ctx, performance.GetMetrics, cdp.Empty{})
-		if err != nil {
-			b.t.Fatal(err)
-		}
-		for _, m := range got.Metrics {
-			if m.Name == "TaskDuration" {
-				return 1000 * m.Value
-			}
-		}
-		b.t.Fatal("the browser does not report task durations")
-		return 0
-	}
-	if _, err := chromedp.Call(b.ctx, performance.Enable, performance.EnableParams{TimeDomain: "threadTicks"}); err != nil {
-		b.t.Fatal(err)
-	}
-	least := math.Inf(1)
-	for range 3 {
-		before := busy()
-		eval[int](b, scrolls)
-		least = min(least, (busy()-before)/60)
-	}
-	return least
-}
 
 func TestTenThousandChildrenScroll(t *testing.T) {
 	c := start(t)
@@ -63,15 +21,17 @@ func TestTenThousandChildrenScroll(t *testing.T) {
 		}
 		c.ask("POST", "/v1/supervisors", fmt.Sprintf(`{"name": "jobs-%d", "selector": "round_robin", "children": [%s]}`, i, strings.Join(children, ",")))
 	}
-	b := open(t, c.page("n1")+"#/children")
-	b.sees(".rows", "jobs-0")
-	b.until("all children to be listed", fmt.Sprintf(`document.querySelector("[role=table]").ariaRowCount === "%d"`, 1+supervisors*(each+1)))
+	show := func() *tab {
+		b := open(t, c.page("n1")+"#/children")
+		b.sees(".rows", "jobs-0")
+		b.until("all children to be listed", fmt.Sprintf(`document.querySelector("[role=table]").ariaRowCount === "%d"`, 1+supervisors*(each+1)))
+		return b
+	}
+	b := show()
 	if err := c.Node("n3").Kill(); err != nil {
 		t.Fatal(err)
 	}
-	if took := b.frame(); took > 50 {
-		t.Errorf("a frame takes %.0f ms", took)
-	}
+	b = checkFrameTime(b, show)
 	if rows := eval[int](b, `document.querySelectorAll(".row").length`); rows < 15 || rows > 100 {
 		t.Errorf("%d rows are in the document", rows)
 	}

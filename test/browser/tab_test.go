@@ -11,7 +11,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
+	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 	"github.com/supnode/supnode/test/await"
@@ -79,6 +81,8 @@ func open(t *testing.T, url string) *tab {
 	})
 	t.Cleanup(func() {
 		if t.Failed() {
+			ctx, cancel := context.WithTimeout(ctx, await.Timeout)
+			defer cancel()
 			text, _ := chromedp.Run(ctx, chromedp.Evaluate[string](`document.body.innerText`))
 			t.Logf("the page shows:\n%s", text)
 		}
@@ -99,37 +103,44 @@ func (b *tab) do(steps ...chromedp.Action[chromedp.Void]) {
 	}
 }
 
+// call sends a DevTools command that must succeed.
+func call[P, R any](b *tab, command cdp.Command[P, R], params P) R {
+	b.t.Helper()
+	ctx, cancel := context.WithTimeout(b.ctx, await.Timeout)
+	defer cancel()
+	result, err := chromedp.Call(ctx, command, params)
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	return result
+}
+
 func (b *tab) size(width, height int64) {
 	b.t.Helper()
 	p := emulation.SetDeviceMetricsOverrideParams{Width: width, Height: height, DeviceScaleFactor: 1, Mobile: width < 500}
-	if _, err := chromedp.Call(b.ctx, emulation.SetDeviceMetricsOverride, p); err != nil {
-		b.t.Fatal(err)
-	}
+	call(b, emulation.SetDeviceMetricsOverride, p)
 }
 
 // slow throttles the page's CPU by a factor.
 func (b *tab) slow(rate float64) {
 	b.t.Helper()
-	if _, err := chromedp.Call(b.ctx, emulation.SetCPUThrottlingRate, emulation.SetCPUThrottlingRateParams{Rate: rate}); err != nil {
-		b.t.Fatal(err)
-	}
+	call(b, emulation.SetCPUThrottlingRate, emulation.SetCPUThrottlingRateParams{Rate: rate})
 }
 
 // theme sets the preferred color scheme: light or dark.
 func (b *tab) theme(name string) {
 	b.t.Helper()
 	p := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: name}}}
-	if _, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, p); err != nil {
-		b.t.Fatal(err)
-	}
+	call(b, emulation.SetEmulatedMedia, p)
 }
 
-// until waits until an expression holds.
+// until waits until an expression holds. It polls on a timer, because frames can stop; see checkFrameTime.
 func (b *tab) until(what, expression string) {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.ctx, await.Timeout)
 	defer cancel()
-	if _, err := chromedp.Run(ctx, chromedp.Poll[chromedp.Void](expression, chromedp.WithPollingTimeout(await.Timeout))); err != nil {
+	poll := chromedp.Poll[chromedp.Void](expression, chromedp.WithPollingInterval(20*time.Millisecond), chromedp.WithPollingTimeout(await.Timeout))
+	if _, err := chromedp.Run(ctx, poll); err != nil {
 		b.t.Fatalf("timed out waiting for: %s (%v)", what, err)
 	}
 }
