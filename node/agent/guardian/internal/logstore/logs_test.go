@@ -446,6 +446,52 @@ func TestReaderWaitsForOutput(t *testing.T) {
 	}
 }
 
+func TestReadWaitsForTheFinalOutputOfACommand(t *testing.T) {
+	for _, tc := range []struct {
+		name             string
+		exits, restarts  bool
+		diskDelay, waits time.Duration
+		want             string
+	}{
+		{name: "running", diskDelay: time.Second},
+		{name: "exited", exits: true, diskDelay: time.Second, waits: time.Second, want: "result\n"},
+		{name: "restarted", exits: true, restarts: true, diskDelay: time.Second, waits: time.Second, want: "result\n"},
+		{name: "hung disk", exits: true, diskDelay: time.Hour, waits: finalOutputWait},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
+				l := NewLogs(t.TempDir(), LogConfig{}, hclog.NewNullLogger())
+				defer Wait(l)
+				key, inc := sup.Key{Supervisor: "job", Child: "main"}, sup.IncarnationOf(7)
+				c := OpenWriter(l, key)
+				c.writing = true // the goroutine below replaces the writer's own
+				l.work.Go(func() {
+					time.Sleep(tc.diskDelay)
+					c.write()
+				})
+				c.Begin(inc)
+				fmt.Fprint(c, "result\n")
+				if tc.exits {
+					c.Release()
+				} else {
+					defer c.Release()
+				}
+				if tc.restarts {
+					defer OpenWriter(l, key).Release()
+				}
+				began := time.Now()
+				for range 2 { // the second read must not wait again
+					page, err := l.Read(t.Context(), LogRead{Key: key, Begin: &inc})
+					expect.NoError(t, err)
+					if waited := time.Since(began); string(page.Data) != tc.want || waited != tc.waits {
+						t.Errorf("got %q after %v, want %q after %v", page.Data, waited, tc.want, tc.waits)
+					}
+				}
+			})
+		})
+	}
+}
+
 // flush waits until all queued output is written or dropped.
 func (c *Writer) flush() {
 	c.mu.Lock()

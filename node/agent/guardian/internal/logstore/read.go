@@ -72,6 +72,12 @@ func (l *Logs) Read(ctx context.Context, q LogRead) (LogPage, error) {
 	if err := l.check(path); err != nil {
 		return LogPage{}, fmt.Errorf("log of %s: %w", q.Key, err)
 	}
+	l.mu.Lock()
+	writer := l.open[path]
+	l.mu.Unlock()
+	if writer != nil {
+		writer.awaitFinalOutput(ctx)
+	}
 	more, leave := l.listen(path)
 	defer leave()
 	p, err := l.read(path, q)

@@ -2,6 +2,7 @@ package logstore
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -19,6 +20,8 @@ const (
 	maxQueued, pieceSize = 8, 32 << 10
 	// stallFor is how long a blocked log may delay a command before output is dropped.
 	stallFor = time.Second
+	// finalOutputWait is how long after a command's exit readers wait for its queued output.
+	finalOutputWait = 3 * time.Second
 	// warnEvery is the minimum interval between warnings about one log.
 	warnEvery = time.Minute
 	// retryInterval is how often a blocked log is tried while its command is silent.
@@ -45,6 +48,8 @@ type Writer struct {
 	lost     int64
 	why      error // why output is being dropped, or nil
 	warned   time.Time
+	released time.Time // of the last Release
+	final    int       // pieces that were queued before it and are not yet written
 
 	// Owned by the writer goroutine.
 	file   *os.File
@@ -180,6 +185,7 @@ func (c *Writer) write() {
 		written, noticed, err := c.append(p, lost, why)
 		c.mu.Lock()
 		c.queue, c.stalled = c.queue[1:], false
+		c.final = max(0, c.final-1)
 		if noticed {
 			c.lost -= lost
 		}
@@ -425,8 +431,27 @@ func (c *Writer) close() {
 func (c *Writer) Release() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.released, c.final = time.Now(), len(c.queue)
 	c.logs.mu.Lock()
 	c.users--
 	c.logs.mu.Unlock()
 	c.closeIfUnused()
+}
+
+// awaitFinalOutput waits until the output of exited commands is written. An exit is reported without
+// waiting for the disk, and a reader that knows of the exit stops at the end of the file.
+func (c *Writer) awaitFinalOutput(ctx context.Context) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	ctx, cancel := context.WithDeadline(ctx, c.released.Add(finalOutputWait))
+	defer cancel()
+	for c.final > 0 && ctx.Err() == nil {
+		progress := c.progress
+		c.mu.Unlock()
+		select {
+		case <-progress:
+		case <-ctx.Done():
+		}
+		c.mu.Lock()
+	}
 }
