@@ -450,6 +450,7 @@ func TestReadWaitsForTheFinalOutputOfACommand(t *testing.T) {
 	for _, tc := range []struct {
 		name             string
 		exits, restarts  bool
+		stalled          bool
 		diskDelay, waits time.Duration
 		want             string
 	}{
@@ -457,6 +458,7 @@ func TestReadWaitsForTheFinalOutputOfACommand(t *testing.T) {
 		{name: "exited", exits: true, diskDelay: time.Second, waits: time.Second, want: "result\n"},
 		{name: "restarted", exits: true, restarts: true, diskDelay: time.Second, waits: time.Second, want: "result\n"},
 		{name: "hung disk", exits: true, diskDelay: time.Hour, waits: finalOutputWait},
+		{name: "output is already dropped", exits: true, stalled: true, diskDelay: time.Hour},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			virtualtime.Test(t, func(t *testing.T) {
@@ -464,6 +466,7 @@ func TestReadWaitsForTheFinalOutputOfACommand(t *testing.T) {
 				defer Wait(l)
 				key, inc := sup.Key{Supervisor: "job", Child: "main"}, sup.IncarnationOf(7)
 				c := OpenWriter(l, key)
+				c.stalled = tc.stalled
 				c.writing = true // the goroutine below replaces the writer's own
 				l.work.Go(func() {
 					time.Sleep(tc.diskDelay)

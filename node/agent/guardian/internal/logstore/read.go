@@ -19,7 +19,7 @@ const (
 	MaxLogPage = 256 << 10
 	// MaxLogLines is the maximum value of LogRead.Lines.
 	MaxLogLines = 1_000_000
-	// maxLogWaiters limits the reads that wait for output. Further reads return immediately.
+	// maxLogWaiters limits the reads that wait for new output. Further reads ignore LogRead.Wait.
 	maxLogWaiters = 128
 )
 
@@ -66,7 +66,8 @@ type LogPage struct {
 	Written int64 `cbor:"6,keyasint,omitempty" since:"2"`
 }
 
-// Read reads a part of a child's log. A log that does not exist is empty.
+// Read reads a part of a child's log. A log that does not exist is empty. If the command has just exited,
+// Read waits up to 3 s for its last output to be written, in addition to q.Wait.
 func (l *Logs) Read(ctx context.Context, q LogRead) (LogPage, error) {
 	path := l.path(q.Key)
 	if err := l.check(path); err != nil {

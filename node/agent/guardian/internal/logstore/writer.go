@@ -49,7 +49,7 @@ type Writer struct {
 	why      error // why output is being dropped, or nil
 	warned   time.Time
 	released time.Time // of the last Release
-	final    int       // pieces that were queued before it and are not yet written
+	final    int       // pieces that were queued before the last Release and are not yet written
 
 	// Owned by the writer goroutine.
 	file   *os.File
@@ -438,14 +438,15 @@ func (c *Writer) Release() {
 	c.closeIfUnused()
 }
 
-// awaitFinalOutput waits until the output of exited commands is written. An exit is reported without
-// waiting for the disk, and a reader that knows of the exit stops at the end of the file.
+// awaitFinalOutput waits until the output from before the last Release is written. An exit is reported
+// without waiting for the disk, and a reader that knows of the exit stops at the end of the file. Release
+// precedes that report only if the command has exited on its own.
 func (c *Writer) awaitFinalOutput(ctx context.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	ctx, cancel := context.WithDeadline(ctx, c.released.Add(finalOutputWait))
 	defer cancel()
-	for c.final > 0 && ctx.Err() == nil {
+	for c.final > 0 && !c.stalled && ctx.Err() == nil {
 		progress := c.progress
 		c.mu.Unlock()
 		select {
