@@ -45,6 +45,7 @@ func checkFrameTime(b *tab, reopen func() *tab) *tab {
 			b.t.Fatalf("the browser stopped drawing the page in %d tabs", stalls)
 		}
 		b.t.Log("the browser stopped drawing the page; opening it again")
+		b.close()
 		b = reopen()
 	}
 	if ms := slices.Min(samples); ms > 50 {

@@ -42,8 +42,9 @@ var browser = sync.OnceValues(func() (context.Context, error) {
 
 // tab is a browser tab. Uncaught exceptions and CSP violations fail the test.
 type tab struct {
-	t   *testing.T
-	ctx context.Context
+	t     *testing.T
+	ctx   context.Context
+	close context.CancelFunc
 }
 
 // needBrowser returns the shared browser, or skips the test.
@@ -66,7 +67,7 @@ func needBrowser(t *testing.T) context.Context {
 func open(t *testing.T, url string) *tab {
 	t.Helper()
 	ctx, cancel := chromedp.NewContext(needBrowser(t))
-	b := &tab{t, ctx}
+	b := &tab{t, ctx, cancel}
 	var said sync.WaitGroup
 	messages := chromedp.Console(ctx)
 	said.Go(func() {
