@@ -22,6 +22,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
+	"github.com/supnode/supnode/test/virtual"
+	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // diskImage describes the store with which a test server starts.
@@ -79,11 +81,28 @@ func (d diskImage) write(t *testing.T) (dir string) {
 	return dir
 }
 
-// testNetwork connects replicas over loopback.
-type testNetwork map[raft.ServerAddress][]string
+// testNetwork connects replicas over loopback, or in memory for a test in virtual time.
+type testNetwork struct {
+	addrs  map[raft.ServerAddress]string
+	memory *virtual.Network // nil for loopback
+}
 
 func newTestNetwork() testNetwork {
-	return testNetwork{"n1": {machine.Addr()}, "n2": {machine.Addr()}, "n3": {machine.Addr()}}
+	return testNetwork{addrs: map[raft.ServerAddress]string{"n1": machine.Addr(), "n2": machine.Addr(), "n3": machine.Addr()}}
+}
+
+func newVirtualNetwork() testNetwork {
+	memory := virtual.NewNetwork()
+	memory.Latency = func(string, string) time.Duration { return time.Millisecond }
+	return testNetwork{addrs: map[raft.ServerAddress]string{"n1": "n1", "n2": "n2", "n3": "n3"}, memory: memory}
+}
+
+func (n testNetwork) openPort(id raft.ServerAddress) (*rpc.Port, error) {
+	if n.memory == nil {
+		return rpc.Open(rpc.Config{Node: sup.NodeName(id), Listen: n.addrs[id]})
+	}
+	host := n.memory.Start(n.addrs[id])
+	return rpc.Open(rpc.Config{Node: sup.NodeName(id), Listener: host, Dial: host.Dial, Insecure: true})
 }
 
 // start runs a replica until stop is called or the test ends.
@@ -96,14 +115,14 @@ func (n testNetwork) startLogging(
 	t *testing.T, id raft.ServerAddress, dir string, wrap func(transport) transport, log hclog.Logger,
 ) (r *Replica, stop func()) {
 	t.Helper()
-	port, err := rpc.Open(rpc.Config{Node: sup.NodeName(id), Listen: n[id][0]})
+	port, err := n.openPort(id)
 	must(t, err)
 	r, err = Open(dir, log, func(err error) { t.Error(err) })
 	must(t, err)
 	must(t, r.Start(Options{
 		Port: port, Timeout: 30 * time.Millisecond, Created: func() error { return nil }, wrap: wrap,
 		Peers: rpc.Peers[raft.ServerAddress]{
-			Own: id, Where: func(a raft.ServerAddress) []string { return n[a] }, Known: func(raft.ServerAddress) bool { return true },
+			Own: id, Where: func(a raft.ServerAddress) []string { return []string{n.addrs[a]} }, Known: func(raft.ServerAddress) bool { return true },
 		},
 	}))
 	go func() {
@@ -314,7 +333,12 @@ func TestInstallPreemptsPausedSnapshot(t *testing.T) {
 // An earlier version left n3 with a gap. Entry 50 is committed on n1 and n3 only.
 func TestServerWithGapAfterReinstalledSnapshotRecovers(t *testing.T) {
 	t.Parallel()
-	net, once := newTestNetwork(), []store.Position{sentSnapshot}
+	// In real time, no election would succeed within the short timeout while other tests occupy the CPUs.
+	virtualtime.Test(t, serverWithGapRecovers)
+}
+
+func serverWithGapRecovers(t *testing.T) {
+	net, once := newVirtualNetwork(), []store.Position{sentSnapshot}
 	damaged := diskImage{servers: threeVoters, snapshots: slices.Repeat(once, 2), first: 48, last: 50, term: 3}.write(t)
 	_, stop := net.start(t, "n3", damaged, nil)
 	stop() // the restriction on votes survives a restart

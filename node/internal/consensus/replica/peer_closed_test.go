@@ -60,7 +60,7 @@ func TestLeaderWarnsAboutAClosedConnection(t *testing.T) {
 	t.Parallel()
 	network, out := newTestNetwork(), new(logRecorder)
 	dir := diskImage{servers: leaderAndNonvoter, first: 1, last: 1, term: 1}.write(t)
-	port, err := rpc.Open(rpc.Config{Node: "n2", Listen: network["n2"][0]})
+	port, err := network.openPort("n2")
 	must(t, err)
 	defer port.Close()
 	layer, err := rpc.ServeRaft(port, rpc.Peers[raft.ServerAddress]{Own: "n2", Known: func(raft.ServerAddress) bool { return true }})
