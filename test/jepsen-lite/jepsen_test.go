@@ -45,7 +45,7 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	fmt.Println("seed", *seed)
-	machine.Parallel = 3 // clusters with short leases
+	machine.Parallel = 1 // several clusters saturate two cores and lose their short leases
 	status := machine.Run(m)
 	programs.Remove()
 	if err := goleak.Find(); err != nil && status == 0 {
