@@ -56,15 +56,29 @@ func flagUsages(flags *pflag.FlagSet) string {
 		n++
 	})
 	if n <= maxUngroupedFlags {
-		return flags.FlagUsages()
+		return flagTable(flags)
 	}
-	text := groups["Flags"].FlagUsages()
+	text := flagTable(groups["Flags"])
 	for _, g := range flagGroups {
 		if set := groups[g.title]; set != nil {
-			text += "\n" + g.title + ":\n" + set.FlagUsages()
+			text += "\n" + g.title + ":\n" + flagTable(set)
 		}
 	}
 	return text
+}
+
+// flagTable formats flags as pflag does, but without "[=true|false]" after each boolean flag. pflag
+// adds that for values with the method IsBoolFlag, so the table gets values that hide it.
+func flagTable(flags *pflag.FlagSet) string {
+	shown := &pflag.FlagSet{SortFlags: flags.SortFlags}
+	flags.VisitAll(func(f *pflag.Flag) {
+		plain := *f
+		if f.Value.Type() == "bool" {
+			plain.Value = struct{ pflag.Value }{f.Value}
+		}
+		shown.AddFlag(&plain)
+	})
+	return shown.FlagUsages()
 }
 
 // printUsage prints the usage of a command without a template; see useTemplates.
@@ -88,7 +102,7 @@ func printUsage(cmd *cobra.Command) error {
 	}
 	add(ungrouped, commandList(cmd, ""))
 	add("Flags:", flagUsages(cmd.LocalFlags()))
-	add("Global Flags:", cmd.InheritedFlags().FlagUsages())
+	add("Global Flags:", flagTable(cmd.InheritedFlags()))
 	if cmd.HasAvailableSubCommands() {
 		sections = append(sections, `Use "`+line+` --help" for more information about a command.`)
 	}

@@ -14,10 +14,14 @@ var addTemplateFuncs sync.Once
 // replace them. Only Program.Command may reach this function: templates call methods by reflection, which
 // makes the linker keep every exported method of the program.
 func useTemplates(root *cobra.Command) {
-	addTemplateFuncs.Do(func() { cobra.AddTemplateFunc("supnodeFlagUsages", flagUsages) })
+	addTemplateFuncs.Do(func() {
+		cobra.AddTemplateFunc("supnodeFlagUsages", flagUsages)
+		cobra.AddTemplateFunc("supnodeFlagTable", flagTable)
+	})
 	root.SetUsageTemplate(strings.NewReplacer(
 		"{{if .Runnable}}\n  {{.UseLine}}", "{{if not .HasAvailableSubCommands}}\n  {{.UseLine}}", // a group requires a subcommand
 		".LocalFlags.FlagUsages", "supnodeFlagUsages .LocalFlags",
+		".InheritedFlags.FlagUsages", "supnodeFlagTable .InheritedFlags",
 		"gt (len .Aliases) 0", "false",
 	).Replace(root.UsageTemplate()))
 	root.Version = versionLine()

@@ -48,3 +48,11 @@ func TestRunPrintsTheSameAsTheTemplates(t *testing.T) {
 		}
 	}
 }
+
+func TestHelpShowsBooleanFlagsWithoutValues(t *testing.T) {
+	t.Parallel()
+	help := executeExtended(t, "rm --help", func(root *cobra.Command) { root.PersistentFlags().Bool("verbose", false, "log more") })
+	if !strings.Contains(help, "--force  ") || !strings.Contains(help, "--verbose  ") || strings.Contains(help, "true|false") {
+		t.Errorf("got:\n%s", help)
+	}
+}
