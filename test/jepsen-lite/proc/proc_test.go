@@ -1,6 +1,7 @@
 package proc
 
 import (
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
@@ -8,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/expect"
 )
 
 func TestProcessesAreFoundByParentAndByFolder(t *testing.T) {
@@ -88,4 +90,37 @@ func TestWaitedOnlyRises(t *testing.T) {
 	if after, ok := Waited(); !ok || after < before {
 		t.Errorf("%v %v after %v", after, ok, before)
 	}
+}
+
+func TestNetlinkAndProcDescribeASocketAlike(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	expect.NoError(t, err)
+	defer l.Close()
+	conn, err := net.Dial("tcp", l.Addr().String())
+	expect.NoError(t, err)
+	defer conn.Close()
+	fromNetlink, err := socketsFromNetlink()
+	if err != nil {
+		t.Skip("needs a kernel with sock_diag: ", err)
+	}
+	local, remote := conn.LocalAddr().(*net.TCPAddr).Port, l.Addr().(*net.TCPAddr).Port
+	i := slices.IndexFunc(fromNetlink, func(s Socket) bool { return s.LocalPort == local && s.RemotePort == remote })
+	if i < 0 || fromNetlink[i].State != Established || fromNetlink[i].Inode == 0 {
+		t.Fatalf("no established connection from port %d to %d is in %v", local, remote, fromNetlink)
+	}
+	accepted, err := l.Accept()
+	expect.NoError(t, err)
+	defer accepted.Close()
+	if found, err := lookUp(conn.LocalAddr().(*net.TCPAddr), l.Addr().(*net.TCPAddr)); !slices.Equal(found, fromNetlink[i:i+1]) {
+		t.Errorf("the lookup found %v (%v), want %+v", found, err, fromNetlink[i])
+	}
+	if got := Dialer(accepted); got != fromNetlink[i].Inode {
+		t.Errorf("the dialer has the inode %d, want %d", got, fromNetlink[i].Inode)
+	}
+	// A read of /proc can miss a socket while other processes close theirs.
+	await.True(t, fmt.Sprintf("/proc to show %+v", fromNetlink[i]), func() bool {
+		fromProc, err := socketsFromProc()
+		expect.NoError(t, err)
+		return slices.Contains(fromProc, fromNetlink[i])
+	})
 }

@@ -3,6 +3,7 @@ package proc
 import (
 	"bufio"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -12,6 +13,7 @@ import (
 // The TCP states of /proc/net/tcp that matter here.
 const (
 	Established = 0x01
+	timeWait    = 0x06
 	Listen      = 0x0A
 )
 
@@ -22,8 +24,30 @@ type Socket struct {
 	Inode                 uint64 // 0: no process has it any more
 }
 
-// Sockets lists the TCP sockets of this network namespace.
+// Sockets lists the TCP sockets of this network namespace. It may omit those in TIME_WAIT.
 func Sockets() ([]Socket, error) {
+	if all, err := socketsFromNetlink(); err == nil {
+		return all, nil
+	}
+	return socketsFromProc() // gVisor and some kernels lack sock_diag
+}
+
+// Dialer returns the inode of the socket that opened an accepted connection, or 0 if no process has it.
+func Dialer(accepted net.Conn) uint64 {
+	from, to := accepted.RemoteAddr().(*net.TCPAddr), accepted.LocalAddr().(*net.TCPAddr)
+	candidates, err := lookUp(from, to)
+	if err != nil {
+		candidates, _ = Sockets() // without them, the dialer is unknown
+	}
+	for _, s := range candidates {
+		if s.LocalPort == from.Port && s.RemotePort == to.Port && s.Inode != 0 {
+			return s.Inode
+		}
+	}
+	return 0
+}
+
+func socketsFromProc() ([]Socket, error) {
 	var out []Socket
 	for _, file := range []string{"/proc/self/net/tcp", "/proc/self/net/tcp6"} {
 		f, err := os.Open(file)

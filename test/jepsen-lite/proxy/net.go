@@ -36,7 +36,6 @@ type Net struct {
 	names   []string
 	targets map[string]string
 	pid     func(node string) int
-	callers callers
 	links   map[[2]string]*link // never changed once the first one listens
 }
 
@@ -45,7 +44,6 @@ type Net struct {
 // callers there.
 func New(nodes map[string]string, pid func(node string) int) (*Net, error) {
 	n := &Net{names: slices.Sorted(maps.Keys(nodes)), targets: maps.Clone(nodes), pid: pid, links: make(map[[2]string]*link)}
-	n.callers.nodes = n.processes
 	for _, to := range n.names {
 		for _, from := range append([]string{Anyone}, n.others(to)...) {
 			l := &link{Proxy: faultproxy.Proxy{Addr: machine.Addr(), Target: nodes[to]}, from: from, to: to}
@@ -68,7 +66,7 @@ func New(nodes map[string]string, pid func(node string) int) (*Net, error) {
 // gates returns a link's forward and reverse gates.
 func (n *Net) gates(over *link, c net.Conn) (there, back *faultproxy.Gate) {
 	if over.from == Anyone {
-		switch from := n.callers.of(c); from {
+		switch from := n.caller(c); from {
 		case "":
 		case over.to:
 			return new(faultproxy.Gate), new(faultproxy.Gate) // nothing is between a node and itself
@@ -84,15 +82,15 @@ func (n *Net) gates(over *link, c net.Conn) (there, back *faultproxy.Gate) {
 	return &over.There, &over.Back
 }
 
-// processes returns the PIDs of the running nodes.
-func (n *Net) processes() map[string]int {
-	all := make(map[string]int)
+// caller returns the node that dialed an accepted connection, or "" if it is unknown.
+func (n *Net) caller(c net.Conn) string {
+	inode := proc.Dialer(c)
 	for _, name := range n.names {
-		if pid := n.pid(name); pid != 0 {
-			all[name] = pid
+		if held, _ := proc.SocketsOf(n.pid(name)); held[inode] { // empty for a process that has exited
+			return name
 		}
 	}
-	return all
+	return ""
 }
 
 // Close closes all links and waits for their goroutines.

@@ -216,7 +216,7 @@ func (s *Stage) watchBypasses(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(50 * time.Millisecond):
+		case <-time.After(s.Timing.TTL / 20): // many times in each fault
 		}
 		found, err := s.Cluster.Net.Around()
 		s.mu.Lock()
