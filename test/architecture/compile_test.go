@@ -4,11 +4,14 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/supnode/supnode/test/machine"
 )
 
 // If a package has tests inside it, and its external tests import a package that depends on it, Go
 // compiles and vets that dependent package a second time. That lengthens every run with empty caches.
 func TestNoPackageIsCompiledAgainForOtherTests(t *testing.T) {
+	machine.SkipUnlessIntegration(t) // it needs the modules of all tiers
 	const variants = "{{if .ForTest}}{{.ForTest}} {{.ImportPath}}{{end}}"
 	list := exec.Command("go", "list", "-C", "../..", "-buildvcs=false", "-tags=integration,release",
 		"-test", "-deps", "-f", variants, "./...")
