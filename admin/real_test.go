@@ -23,7 +23,6 @@ func newCluster(t *testing.T, servers, agents int, configure func(*node.Config))
 
 // commands lets a node run commands.
 func commands(cfg *node.Config) {
-	cfg.LeaseTTL = 10 * time.Second // a slow machine must not lose a node
 	cfg.Exec = node.ExecConfig{Enabled: true, Allow: []string{"/bin/*", "/usr/**"}}
 }
 
@@ -113,7 +112,7 @@ func TestAPIWithRealNode(t *testing.T) {
 func TestTimeoutAppliesWithoutQuorum(t *testing.T) {
 	machine.SkipUnlessIntegration(t)
 	t.Parallel()
-	f, nodes := startReal(t, 3, func(cfg *node.Config) { cfg.LeaseTTL = 3 * time.Second })
+	f, nodes := startReal(t, 3)
 	if err := errors.Join(nodes[1].Close(), nodes[2].Close()); err != nil {
 		t.Fatal(err)
 	}

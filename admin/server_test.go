@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/supnode/supnode/internal/testcluster"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/rpc"
 	"github.com/supnode/supnode/test/await"
@@ -24,6 +25,7 @@ import (
 func TestMain(m *testing.M) {
 	guardian.RunIfGuardian()
 	machine.Share()
+	testcluster.Strict{Lease: machine.Lease, Abortable: await.Abortable}.Enforce()
 	machine.KeepTempDirsInMemory() // a slow write fails a leadership transfer, or reports a server as behind
 	goleak.VerifyTestMain(m)
 }
@@ -240,7 +242,7 @@ func TestIdleConnectionDoesNotBlockShutdown(t *testing.T) {
 	if err := s.Close(await.Timeout); err != nil {
 		t.Error(err)
 	}
-	if took := time.Since(began); took > 4*time.Second { // net/http gives such a connection 5 s
+	if took := time.Since(began); took > machine.Bound(4*time.Second, time.Minute) { // net/http gives such a connection 5 s
 		t.Errorf("it took %s", took)
 	}
 	if err := <-served; err != nil {

@@ -64,6 +64,7 @@ func (r initRig) socket(name string) string {
 
 func (r initRig) start(name string) {
 	r.nodes[name] = process.Start(r.t, r.command("start --config cluster/"+name+"/supnode.yaml"))
+	r.nodes[name].MustKeepRunning()
 }
 
 func (r initRig) awaitUp(n int) {

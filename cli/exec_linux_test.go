@@ -193,7 +193,7 @@ func TestExecHasTheChildsIdentityAndEndsWithItsRights(t *testing.T) {
 	var log transcript
 	user := os.Geteuid()
 	r := startConsoleRig(t, func(cfg *node.Config) {
-		cfg.LeaseTTL, cfg.Slog = 5*time.Second, slog.New(slog.NewTextHandler(&log, nil))
+		cfg.LeaseTTL, cfg.Slog = machine.Lease, slog.New(slog.NewTextHandler(&log, nil))
 		if machine.CanUseOtherUsers() {
 			user, cfg.Exec.Users = 65534, []string{"root", "65534"}
 		}

@@ -54,7 +54,7 @@ func (h *testHost) config(i, servers int, more string) string {
 		list = append(list, fmt.Sprintf("{name: n%d, addr: %q}", s, h.addr(s)))
 	}
 	return h.write(fmt.Sprint("n", i, ".yaml"), fmt.Sprintf(`node: {name: n%d, data_dir: n%[1]d}
-cluster: {servers: [%s]}
+cluster: {lease_ttl: 10s, servers: [%s]}
 admin: {listen: %q}
 exec: {enabled: true, allow: ["/**"]}
 %s`, i, strings.Join(list, ", "), h.addr(10+i), more))

@@ -13,6 +13,8 @@ import (
 
 	"github.com/supnode/supnode/cli/internal/contexts"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/machine"
 	"github.com/supnode/supnode/test/process"
 )
@@ -63,7 +65,10 @@ func TestClusterFromInitRunsUploadsWithSecrets(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	t.Parallel()
 	u, base := user{t, t.TempDir()}, machine.Base(4)
-	start := func(name string) { process.Start(t, u.command("start --config cluster/"+name+"/supnode.yaml")) }
+	start := func(name string) {
+		expect.NoError(t, cluster.Configure(filepath.Join(u.dir, "cluster", name, "supnode.yaml"), "cluster: {lease_ttl: 10s}"))
+		process.Start(t, u.command("start --config cluster/"+name+"/supnode.yaml")).MustKeepRunning()
+	}
 	u.run(fmt.Sprintf("init n1=127.0.0.1:%d n2=127.0.0.1:%d n3=127.0.0.1:%d", base+1, base+2, base+3), "start --config cluster/n3/supnode.yaml")
 	u.run("context use cluster", "")
 	u.run(fmt.Sprintf("init a1=127.0.0.1:%d", base+4), "an agent")

@@ -6,7 +6,9 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/cli"
+	"github.com/supnode/supnode/internal/testcluster"
 	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
 	"go.uber.org/goleak"
 )
@@ -24,5 +26,6 @@ func TestMain(m *testing.M) {
 	}
 	machine.ExitIfShort()
 	machine.Share()
+	testcluster.Strict{Lease: machine.Lease, Abortable: await.Abortable}.Enforce()
 	goleak.VerifyTestMain(m)
 }

@@ -165,6 +165,7 @@ func TestSIGHUPLeavesOnlyAfterTerminalCloses(t *testing.T) {
 			s.Says("SIGHUP: reloading certificates, tokens and log level")
 			want := "signal=hangup"
 			if what == "a terminal" {
+				s.ExpectExit()
 				if err := hangUp(); err != nil {
 					t.Fatal(err)
 				}

@@ -61,7 +61,7 @@ type profile struct {
 	moreBehaviors  func(*process) []actor.Behavior
 }
 
-// host restarts its node whenever it exits.
+// host restarts its node after a crash or a leave. A node that exits by itself fails the schedule.
 type host struct {
 	name    sup.NodeName
 	addr    string
@@ -168,7 +168,9 @@ func (c *randomCluster) runHost(h *host, cfg Config) {
 		}
 		cfg.Logger = hclog.New(&hclog.LoggerOptions{Output: c.ledger, DisableTime: true})
 		cfg.Exit = func(why string) {
-			c.note("%s exits: %s", h.name, why)
+			if p.alive.Err() == nil { // a process that has crashed only pretends to shut down
+				c.fail("%s exited by itself: %s", h.name, why)
+			}
 			p.crash()
 		}
 		h.process.Store(p)

@@ -53,6 +53,7 @@ func (c *randomCluster) expectNoLapse(hosts ...*host) {
 }
 
 func TestL6TransferOnSlowDisksKeepsLeases(t *testing.T) {
+	t.Parallel()
 	machine.SkipUnlessIntegration(t)
 	for write, transfers := range map[time.Duration]bool{220 * time.Millisecond: true, 320 * time.Millisecond: false} {
 		runElections(t, 3, func(c *randomCluster) {
@@ -75,6 +76,7 @@ func TestL6TransferOnSlowDisksKeepsLeases(t *testing.T) {
 
 // If the stall ends during the election, the leader's entries must not put a voter ahead of the candidate.
 func TestL6StallOnSlowDisksCostsAtMostOneTerm(t *testing.T) {
+	t.Parallel()
 	machine.SkipUnlessIntegration(t)
 	runElections(t, 1, func(c *randomCluster) {
 		c.slowDown(220 * time.Millisecond)
@@ -92,6 +94,7 @@ func TestL6StallOnSlowDisksCostsAtMostOneTerm(t *testing.T) {
 }
 
 func TestSlowDiskIsNamedAndKeepsLeaseFromBeingLowered(t *testing.T) {
+	t.Parallel()
 	runElections(t, 1, func(c *randomCluster) {
 		leader, _ := c.roles()
 		c.slowDown(200 * time.Millisecond)
@@ -111,6 +114,7 @@ func TestSlowDiskIsNamedAndKeepsLeaseFromBeingLowered(t *testing.T) {
 }
 
 func TestLeaderBehindMTUBlackHoleIsReplaced(t *testing.T) {
+	t.Parallel()
 	runElections(t, 3, func(c *randomCluster) {
 		old, followers := c.roles()
 		c.slow.Store(int64(pick(c, 0, 30*time.Millisecond, 100*time.Millisecond))) // the followers' logs often differ
@@ -125,6 +129,7 @@ func TestLeaderBehindMTUBlackHoleIsReplaced(t *testing.T) {
 
 // No other server would do better, and an election could end all leases.
 func TestLeaderStaysIfAllLinksDropLargePackets(t *testing.T) {
+	t.Parallel()
 	machine.SkipUnlessIntegration(t)
 	runElections(t, 1, func(c *randomCluster) {
 		old, _ := c.roles()
@@ -142,6 +147,7 @@ func TestLeaderStaysIfAllLinksDropLargePackets(t *testing.T) {
 // A follower that lacks committed entries cannot win. Its election would only restart the transfer that it
 // needs, so a snapshot that takes longer than the limit on an idle log would never arrive.
 func TestL6LeaderStaysWhileNeededFollowerLacksCommittedEntries(t *testing.T) {
+	t.Parallel()
 	runElections(t, 1, func(c *randomCluster) {
 		leader, followers := c.roles()
 		term := leader.raft().CurrentTerm()

@@ -24,12 +24,14 @@ func withDefaultLease(p *profile) {
 // L1: with the default lease, a node tolerates 2.5 s of silence, and its children are replaced after 3.83 s,
 // which leaves them the whole time for fencing.
 func TestSilenceIsToleratedOrReplacedInTime(t *testing.T) {
+	t.Parallel()
 	if l := runVirtual(t, 1, "", withDefaultLease, (*randomCluster).silenceAgent); l.violation != "" {
 		t.Errorf("%s\n%s", l.violation, l.history())
 	}
 }
 
 func TestSilenceFindsMutants(t *testing.T) {
+	t.Parallel()
 	machine.SkipUnlessRelease(t)
 	const maxSchedules = 20 // a renewal may be the last of its batch
 	for mutant, want := range map[leader.Mutant]string{
@@ -93,6 +95,7 @@ func (c *randomCluster) silenceAgent() {
 
 // A leader with a large heap takes so long to exit that a follower may time out first.
 func TestFastElectionAfterFollowerHasTimedOut(t *testing.T) {
+	t.Parallel()
 	l := runVirtual(t, 1, "", withDefaultLease, func(c *randomCluster) {
 		old, followers := c.roles()
 		c.stalled.Store(&[2]string{old.addr, followers[0].addr}) // its name would win a tie
@@ -110,6 +113,7 @@ func TestFastElectionAfterFollowerHasTimedOut(t *testing.T) {
 
 // A server that has started the election is a candidate of the old term until it has saved the new one.
 func TestFastElectionHasOneCandidate(t *testing.T) {
+	t.Parallel()
 	machine.SkipUnlessIntegration(t)
 	for seed := range uint64(30) { // about one in ten has that order
 		l := runVirtual(t, seed, "", withDefaultLease, func(c *randomCluster) {

@@ -63,6 +63,7 @@ func (c *randomCluster) awaitLeader(h *host) {
 func errorString(err error) string { return strings.Join(errorText(err), "") }
 
 func TestL10UnreachableLeaderIsReplacedBeforeLeasesEnd(t *testing.T) {
+	t.Parallel()
 	runElections(t, 3, func(c *randomCluster) {
 		old, _ := c.roles()
 		time.Sleep(c.upTo(defaultTTL))
@@ -79,6 +80,7 @@ func TestL10UnreachableLeaderIsReplacedBeforeLeasesEnd(t *testing.T) {
 
 // The closed server wins by its name. The third server stays down, so only one voter can dial.
 func TestL10ClosedServerThatWinsElectionHandsOver(t *testing.T) {
+	t.Parallel()
 	machine.SkipUnlessIntegration(t)
 	runElections(t, 2, func(c *randomCluster) {
 		closed, open, lost := c.hosts[0], c.hosts[1], c.hosts[2]
@@ -94,6 +96,7 @@ func TestL10ClosedServerThatWinsElectionHandsOver(t *testing.T) {
 }
 
 func TestL10LeaderStaysIfEveryPortIsClosed(t *testing.T) {
+	t.Parallel()
 	machine.SkipUnlessIntegration(t)
 	runElections(t, 1, func(c *randomCluster) {
 		old, _ := c.roles()
@@ -111,6 +114,7 @@ func TestL10LeaderStaysIfEveryPortIsClosed(t *testing.T) {
 }
 
 func TestL10ClosedFollowerIsReportedAndNotChosen(t *testing.T) {
+	t.Parallel()
 	runElections(t, 1, func(c *randomCluster) {
 		old, followers := c.roles()
 		time.Sleep(defaultTTL)
@@ -149,6 +153,7 @@ func (c *randomCluster) expectClosedPorts(asked *host, want ...*host) {
 
 // The load follows the leadership, so no transfer can help. The transfers must not delay the recovery either.
 func TestL10OverloadedClusterRecoversAsFastAsWithoutTheRule(t *testing.T) {
+	t.Parallel()
 	machine.SkipUnlessLong(t)
 	const seeds = 3
 	recovery := map[leader.Mutant]time.Duration{}

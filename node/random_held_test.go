@@ -97,6 +97,7 @@ func (c *randomCluster) forgetIdleConnections(leader *host) {
 
 // The handshakes with a new leader would outlast the leases.
 func TestA9FailoverNeedsNoHandshake(t *testing.T) {
+	t.Parallel()
 	faults := []func(*randomCluster, *host, *host){killLeader}
 	if machine.Integration {
 		faults = append(faults, isolateLeader)
@@ -113,6 +114,7 @@ func TestA9FailoverNeedsNoHandshake(t *testing.T) {
 
 // The agents keep their leases whether or not their held streams work.
 func TestA9LargeClusterKeepsLeases(t *testing.T) {
+	t.Parallel()
 	machine.SkipUnlessLong(t)
 	for name, run := range map[string]func(c *randomCluster, leader, follower *host){
 		"there and back": func(c *randomCluster, leader, follower *host) {
@@ -145,6 +147,7 @@ func TestA9LargeClusterKeepsLeases(t *testing.T) {
 }
 
 func TestA9AgentsPaceTheirHandshakesUnderEarlierServers(t *testing.T) {
+	t.Parallel()
 	machine.SkipUnlessLong(t)
 	for _, fault := range []func(*randomCluster, *host, *host){killLeader, isolateLeader} {
 		largeScenario{agents: 8, handshakes: largestStagger / 2, earlierServers: true, run: fault}.expectNoLapse(t)
@@ -152,6 +155,7 @@ func TestA9AgentsPaceTheirHandshakesUnderEarlierServers(t *testing.T) {
 }
 
 func TestA9StreamsFollowAChangeOfServers(t *testing.T) {
+	t.Parallel()
 	machine.SkipUnlessIntegration(t)
 	largeScenario{agents: 4, run: func(c *randomCluster, leader, removed *host) {
 		added := c.hosts[c.servers]
@@ -173,6 +177,7 @@ func TestA9StreamsFollowAChangeOfServers(t *testing.T) {
 }
 
 func TestA9PlannedTransferChoosesASuccessorWithStreams(t *testing.T) {
+	t.Parallel()
 	machine.SkipUnlessIntegration(t)
 	for _, restarted := range []int{1, 2} {
 		largeScenario{agents: 6, handshakes: time.Second, run: func(c *randomCluster, leader, _ *host) {
@@ -186,6 +191,7 @@ func TestA9PlannedTransferChoosesASuccessorWithStreams(t *testing.T) {
 }
 
 func TestA9LeaderDoesNotWaitForAgentsThatStopWithIt(t *testing.T) {
+	t.Parallel()
 	machine.SkipUnlessIntegration(t)
 	largeScenario{agents: 3, run: func(c *randomCluster, leader, _ *host) {
 		for _, h := range c.hosts[c.servers:] {
@@ -202,6 +208,7 @@ func TestA9LeaderDoesNotWaitForAgentsThatStopWithIt(t *testing.T) {
 }
 
 func TestA9FastElectionPrefersAServerWithStreams(t *testing.T) {
+	t.Parallel()
 	machine.SkipUnlessIntegration(t)
 	largeScenario{agents: 6, handshakes: 6 * time.Second, run: func(c *randomCluster, leader, first *host) {
 		c.restartHost(first)
@@ -212,6 +219,7 @@ func TestA9FastElectionPrefersAServerWithStreams(t *testing.T) {
 
 // Servers that have just restarted hold few streams, so the agents need handshakes as without the rule.
 func TestA9CrashAfterARestartIsNoWorseThanWithoutHeldStreams(t *testing.T) {
+	t.Parallel()
 	machine.SkipUnlessRelease(t)
 	lost := map[bool]uint64{}
 	for _, earlier := range []bool{false, true} {

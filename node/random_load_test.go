@@ -8,6 +8,7 @@ import (
 
 // A NAT gateway forgets an agent's connections. However large the cluster is, the agent reconnects in time.
 func TestL7SilentConnectionCostsNoLeaseAtLargestStagger(t *testing.T) {
+	t.Parallel()
 	largest := func(p *profile) {
 		withDefaultLease(p)
 		p.stagger = defaultTTL / 6
@@ -26,6 +27,7 @@ func TestL7SilentConnectionCostsNoLeaseAtLargestStagger(t *testing.T) {
 }
 
 func TestAgentOfLargeClusterFollowsNoEventsForItsReports(t *testing.T) {
+	t.Parallel()
 	large := func(p *profile) {
 		withDefaultLease(p)
 		p.stagger = defaultTTL / 60
@@ -43,6 +45,7 @@ func TestAgentOfLargeClusterFollowsNoEventsForItsReports(t *testing.T) {
 }
 
 func TestF3NodeIsBusyWhileItsGrantIsLateOrItsLeaderIsNew(t *testing.T) {
+	t.Parallel()
 	runElections(t, 1, func(c *randomCluster) {
 		agent := c.hosts[c.servers]
 		expectAfter := func(wait time.Duration, busy bool, when string) {

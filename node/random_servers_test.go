@@ -44,6 +44,7 @@ func (c *randomCluster) readSource(h *host) *host {
 }
 
 func TestAgentLeavesItsFaultyReadSource(t *testing.T) {
+	t.Parallel()
 	faults := []hostFault{diskHangs}
 	if machine.Integration {
 		faults = append(faults, hostKilled, hostPowerCut, hostIsolated)
@@ -84,6 +85,7 @@ func (c *randomCluster) breakReadSource(fault hostFault) {
 }
 
 func TestStaleReadLeavesSilentLeader(t *testing.T) {
+	t.Parallel()
 	for i := range 3 {
 		runDirected(t, 0, func(c *randomCluster) {
 			agent, leader := c.hosts[c.servers], c.hosts[i]
@@ -99,6 +101,7 @@ func TestStaleReadLeavesSilentLeader(t *testing.T) {
 }
 
 func TestStaleReadLeavesSilentLeaderWithoutSuccessor(t *testing.T) {
+	t.Parallel()
 	runDirected(t, 0, func(c *randomCluster) {
 		agent, leader, survivor := c.hosts[c.servers], c.hosts[0], c.hosts[1]
 		c.must("transfer", failureOnly(agent.running().TransferLeadership(c.ctx, leader.name)))
@@ -113,6 +116,7 @@ func TestStaleReadLeavesSilentLeaderWithoutSuccessor(t *testing.T) {
 }
 
 func TestCanceledCheckOfFollowersIsRepeated(t *testing.T) {
+	t.Parallel()
 	runDirected(t, defaultTTL/12, func(c *randomCluster) {
 		agent := c.hosts[c.servers]
 		n := agent.running()
@@ -129,6 +133,7 @@ func TestCanceledCheckOfFollowersIsRepeated(t *testing.T) {
 }
 
 func TestStaleReadKeepsItsDeadlineWhileAnotherChecksFollowers(t *testing.T) {
+	t.Parallel()
 	runDirected(t, defaultTTL/12, func(c *randomCluster) {
 		agent := c.hosts[c.servers]
 		source := c.readSource(agent)
@@ -150,6 +155,7 @@ func TestStaleReadKeepsItsDeadlineWhileAnotherChecksFollowers(t *testing.T) {
 }
 
 func TestAgentReadsFromTheLastServer(t *testing.T) {
+	t.Parallel()
 	runDirected(t, 0, func(c *randomCluster) {
 		agent, last := c.hosts[c.servers], c.hosts[2]
 		c.breakHost(c.hosts[0], hostPowerCut)
@@ -162,6 +168,7 @@ func TestAgentReadsFromTheLastServer(t *testing.T) {
 }
 
 func TestAgentsLeaveLeaderWhoseDiskHangsDuringJoin(t *testing.T) {
+	t.Parallel()
 	runDirected(t, 0, func(c *randomCluster) {
 		leader, followers := c.roles()
 		joiner := c.hosts[c.servers]
@@ -175,6 +182,7 @@ func TestAgentsLeaveLeaderWhoseDiskHangsDuringJoin(t *testing.T) {
 }
 
 func TestFollowContinuesOnRemovedServer(t *testing.T) {
+	t.Parallel()
 	runElections(t, 12, func(c *randomCluster) {
 		leader, followers := c.roles()
 		removed, before := followers[1], followers[1].running()
@@ -197,6 +205,7 @@ func TestFollowContinuesOnRemovedServer(t *testing.T) {
 }
 
 func TestTransferWhoseReplyIsLostHappensOnce(t *testing.T) {
+	t.Parallel()
 	runDirected(t, 0, func(c *randomCluster) {
 		leader, followers := c.roles()
 		agent, term := c.hosts[c.servers], leader.raft().CurrentTerm()
@@ -210,6 +219,7 @@ func TestTransferWhoseReplyIsLostHappensOnce(t *testing.T) {
 }
 
 func TestWipedServerFindsLeaderThroughRemovedServers(t *testing.T) {
+	t.Parallel()
 	runDirected(t, 0, func(c *randomCluster) {
 		n, wiped := c.hosts[3].running(), c.hosts[2]
 		for i, agent := range c.hosts[c.servers:] {

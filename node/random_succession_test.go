@@ -22,6 +22,7 @@ import (
 //  1. A healthy majority ends up granting leases, and follows a request for a transfer.
 //  2. No node loses a lease that it would have kept without L10, unless the first rule requires that.
 func TestL10SuccessionTable(t *testing.T) {
+	t.Parallel()
 	machine.SkipUnlessRelease(t)
 	for name, stagger := range map[string]time.Duration{"small": 0, "large": largestStagger} {
 		for _, cell := range successionCells() {
@@ -33,6 +34,7 @@ func TestL10SuccessionTable(t *testing.T) {
 
 // These cells of the table each need another clause of the rule.
 func TestL10Succession(t *testing.T) {
+	t.Parallel()
 	machine.SkipUnlessIntegration(t)
 	for _, cell := range []successionCell{
 		{servers: 3, fault: virtual.NoDescriptors, place: aFollower, event: stopServer},
@@ -296,6 +298,7 @@ func (c *randomCluster) slowBehavior(p *process) actor.Behavior {
 
 // The former leader still has pooled connections to the servers that have restarted since.
 func TestLeadershipReturnsAfterRestarts(t *testing.T) {
+	t.Parallel()
 	machine.SkipUnlessIntegration(t)
 	back := nextEvent{"transfer back", func(s *succession) {
 		s.awaitLeader(s.hosts[0])

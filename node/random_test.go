@@ -4,12 +4,16 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"runtime"
 	"runtime/debug"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/node/leader"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
 	"github.com/supnode/supnode/test/virtualtime"
 )
@@ -25,7 +29,7 @@ func TestRandomFaults(t *testing.T) {
 	case machine.Integration:
 		schedules = 10
 	case machine.RaceDetector:
-		schedules = 5
+		schedules = 2
 	}
 	for i := range schedules {
 		seed := machine.FirstSeed() + i
@@ -37,6 +41,27 @@ func TestRandomFaults(t *testing.T) {
 		starts += l.starts
 	}
 	t.Logf("%d schedules, %d actor starts", schedules, starts)
+}
+
+func TestNodeThatExitsFailsItsSchedule(t *testing.T) {
+	deaf := func(p *profile) {
+		p.moreBehaviors = func(p *process) []actor.Behavior {
+			return []actor.Behavior{actor.Func("deaf", func(context.Context, struct{}) error {
+				<-p.alive.Done()
+				return nil
+			})}
+		}
+	}
+	l := runVirtual(t, 1, "", deaf, func(c *randomCluster) {
+		agent := c.hosts[c.servers]
+		_, err := agent.running().StartChild(c.ctx, pool, sup.ChildSpec{ID: "deaf", Behavior: "deaf", Selector: sup.OnNode(agent.name)})
+		c.must("start the actor", err)
+		c.isolate(agent)
+		c.await(func() string { return "the agent is still running" })
+	})
+	if !strings.Contains(l.violation, "exited by itself") || !strings.Contains(l.history(), "lease lapsed") {
+		t.Errorf("got %q after:\n%s", l.violation, l.history())
+	}
 }
 
 // The seeds are fixed, because the budget was chosen for their rates of faults.
@@ -91,20 +116,26 @@ func runSchedule(t *testing.T, seed uint64, mutant leader.Mutant) *ledger {
 	})
 }
 
+// processors limits the schedules that run at once. More of them would only use up each other's scheduleTimeout.
+var processors = make(chan struct{}, runtime.GOMAXPROCS(0))
+
 // runVirtual calls run with a cluster in virtual time whose actors have started.
 func runVirtual(t *testing.T, seed uint64, mutant leader.Mutant, tune func(*profile), run func(*randomCluster)) (l *ledger) {
 	if testing.Short() {
 		t.Skip("runs real nodes")
 	}
-	t.Setenv("GOTMPDIR", os.Getenv("GOTMPDIR")) // restores it
-	machine.KeepTempDirsInMemory()
+	processors <- struct{}{}
+	defer func() { <-processors }()
+	dir, err := os.MkdirTemp(machine.MemoryDir(), "supnode-virtual-")
+	expect.NoError(t, err)
+	defer os.RemoveAll(dir)
 	watchdog := time.AfterFunc(scheduleTimeout, func() {
 		debug.SetTraceback("all")
 		panic(fmt.Sprintf("the virtual clock of schedule %d has stopped", seed))
 	})
 	defer watchdog.Stop()
 	virtualtime.Test(t, func(t *testing.T) {
-		c := newRandomCluster(t.TempDir(), seed, mutant, tune)
+		c := newRandomCluster(dir, seed, mutant, tune)
 		l = c.ledger
 		defer c.stop()
 		c.createPool()

@@ -22,6 +22,7 @@ var wholeSeeds = flag.Uint64("whole.seeds", 0, "the number of schedules of TestW
 // all nodes while an operator changes the cluster. A seed chooses a scenario, and subsets of the operations and
 // faults. Each schedule ends with an audit of every workload.
 func TestWholeSystem(t *testing.T) {
+	t.Parallel()
 	schedules := uint64(2)
 	switch {
 	case *wholeSeeds > 0:

@@ -182,7 +182,8 @@ func TestServerResumesMissedBootstrap(t *testing.T) {
 		servers = append(servers, Server{Name: sup.NodeName(fmt.Sprintf("n%d", i+1)), Addr: addr})
 	}
 	for _, s := range servers {
-		configs[s.Name] = Config{Name: s.Name, DataDir: filepath.Join(dir, string(s.Name)), Servers: servers, RPC: RPCConfig{Listen: s.Addr}}
+		configs[s.Name] = Config{Name: s.Name, DataDir: filepath.Join(dir, string(s.Name)), Servers: servers, RPC: RPCConfig{Listen: s.Addr},
+			LeaseTTL: machine.Lease}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
 	defer cancel()

@@ -56,7 +56,7 @@ func hello(version byte, greeting map[int]any) []byte {
 func TestJunkIsClosedWithOneWarningAndDisturbsNothing(t *testing.T) {
 	t.Parallel()
 	var log lines
-	p := open(t, rpc.Config{Node: "n1", Logger: log.logger(), HandshakeTimeout: machine.Stretch(300 * time.Millisecond)})
+	p := open(t, rpc.Config{Node: "n1", Logger: log.logger(), HandshakeTimeout: time.Second})
 	echo(p)
 	p.SetLeader(func() (sup.NodeName, string, bool) { return "n1", "", true })
 	frames := make(chan lease.FromAgent, 1)
@@ -181,7 +181,7 @@ func TestUnservedPortTimesOut(t *testing.T) {
 	q := open(t, rpc.Config{Node: "n2", HandshakeTimeout: 200 * time.Millisecond})
 	began := time.Now()
 	err = q.Call(t.Context(), l.Addr().String(), "n1", "echo", "x", nil)
-	if took := time.Since(began); took > machine.Stretch(2*time.Second) {
+	if took := time.Since(began); took > machine.Bound(2*time.Second, 20*time.Second) {
 		t.Errorf("it took %v", took)
 	}
 	expect.Error(t, err, "n1", l.Addr().String(), "did not finish the handshake in time")

@@ -21,7 +21,7 @@ func TestP2_RefusedIsProof(t *testing.T) {
 	if !rpc.Probe(t.Context(), addr) {
 		t.Error("nothing listens, and the probe does not say so")
 	}
-	if d := time.Since(began); d > machine.Stretch(time.Second) {
+	if d := time.Since(began); d > machine.Bound(time.Second, 10*time.Second) {
 		t.Errorf("it took %v", d)
 	}
 }
@@ -117,7 +117,7 @@ func TestP0_ProbeHoldsUntilLastListenerCloses(t *testing.T) {
 	if !<-refused {
 		t.Error("the last listener is closed and the probe does not say so")
 	}
-	if d := time.Since(began); d > machine.Stretch(2*time.Second) { // it was given a minute
+	if d := time.Since(began); d > machine.Bound(2*time.Second, 20*time.Second) { // it was given a minute
 		t.Errorf("detected only after %v", d)
 	}
 }

@@ -47,12 +47,12 @@ func TestAlarmOutlivesItsNodeInVirtualTime(t *testing.T) {
 	t.Parallel()
 	supnodetest.VirtualTime(t, func(t *testing.T) {
 		var fired atomic.Int32
-		c := supnodetest.Start(t, 3, supnodetest.Behaviors(reminder(10*time.Minute, &fired)))
+		c := supnodetest.Start(t, 3, supnodetest.Behaviors(reminder(3*time.Minute, &fired)))
 		check(t, errorOf(supervisor.Ensure(t.Context(), c.Client(), reminders)))
 		child, err := c.Node("n1").Child(t.Context(), supervisor.Key{Supervisor: "app", Child: "a"})
 		check(t, err)
 		c.Kill(child.Node)
-		expectAlarmAfter(t, 10*time.Minute, &fired)
+		expectAlarmAfter(t, 3*time.Minute, &fired)
 	})
 }
 

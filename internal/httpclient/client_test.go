@@ -62,7 +62,7 @@ func TestPausedNodeIsSkipped(t *testing.T) {
 		<-r.Context().Done()
 	}))
 	defer paused.Close()
-	healthInterval := machine.Stretch(500 * time.Millisecond)
+	const healthInterval = 2 * time.Second // a busy machine must answer /healthz within it
 	slow := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/healthz" {
 			select {

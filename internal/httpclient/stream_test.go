@@ -38,7 +38,7 @@ func TestStreamResumesOnNextNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	c.silence = machine.Stretch(time.Second)
+	c.silence = 4 * time.Second // a busy machine must answer within it
 	var got []string
 	last, err := c.Stream(context.Background(), 0, func(e Event) error {
 		got = append(got, fmt.Sprintf("%d %s", e.ID, e.Data))

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -33,6 +34,10 @@ type Cluster struct {
 	configs []node.Config
 	nodes   map[supervisor.NodeName]*running
 	logTail map[supervisor.NodeName]*logTail
+
+	fail     func(error) // fails the test from any goroutine
+	aborted  atomic.Bool // a node has failed the test, so Wait gives up
+	watchers sync.WaitGroup
 }
 
 // running is a started node.
@@ -47,6 +52,10 @@ func New(t testing.TB, servers, agents int, configure ...func(*node.Config)) *Cl
 	dir := t.TempDir() // cleanups run in reverse order, and nodes must stop before their data is removed
 	c := &Cluster{t: t, net: newNetwork(), nodes: map[supervisor.NodeName]*running{}, logTail: map[supervisor.NodeName]*logTail{}}
 	c.wall = &wall{stepped: make(chan struct{})}
+	c.fail = func(err error) { t.Error(err) }
+	if strict != nil {
+		c.fail = strict.Abortable(t)
+	}
 	t.Cleanup(c.close)
 	var list []node.Server
 	for i := range servers {
@@ -64,9 +73,9 @@ func New(t testing.TB, servers, agents int, configure ...func(*node.Config)) *Cl
 	for _, name := range names {
 		cfg := node.Config{
 			Name: name, DataDir: filepath.Join(dir, string(name)), Servers: list, Version: "test",
-			HeartbeatInterval: 300 * time.Millisecond, LeaseTTL: 3 * time.Second, ShutdownTimeout: 10 * time.Second, EncodeMessages: true,
+			HeartbeatInterval: 300 * time.Millisecond, LeaseTTL: leaseTTL(), ShutdownTimeout: 10 * time.Second, EncodeMessages: true,
 			RPC:    node.RPCConfig{Listen: c.net.addr(name), Dial: c.net.dialFrom(name)},
-			Exit:   func(why string) { t.Errorf("node %s tried to exit the process: %s", name, why) },
+			Exit:   func(why string) { c.abort(name, "tried to exit the process: "+why) },
 			Logger: c.logger(name),
 		}
 		for _, change := range configure {
@@ -138,6 +147,9 @@ func (c *Cluster) Join(names ...supervisor.NodeName) {
 			continue
 		}
 		c.nodes[s.name] = s.node
+		if strict != nil {
+			c.watchers.Go(func() { c.watch(s.node.Node) })
+		}
 		if c.OnStart != nil {
 			c.OnStart(s.name)
 		}
@@ -259,6 +271,9 @@ func (c *Cluster) Wait(what string, holds func() bool) {
 	c.t.Helper()
 	pause := time.Millisecond
 	for until := time.Now().Add(Patience); !holds(); pause = min(2*pause, 20*time.Millisecond) {
+		if c.aborted.Load() {
+			c.t.Fatalf("a node failed while waiting for: %s", what)
+		}
 		if time.Now().After(until) {
 			c.t.Fatalf("timed out waiting for: %s", what)
 		}
@@ -287,6 +302,7 @@ func (c *Cluster) close() {
 		}
 	}
 	closing.Wait()
+	c.watchers.Wait()
 	c.net.close()
 	ExpireTimers()
 	if c.t.Failed() {

@@ -14,16 +14,19 @@ import (
 	"github.com/supnode/supnode"
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/testcluster"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
+	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
 )
 
 func TestMain(m *testing.M) {
 	supnode.Guard()
+	testcluster.Strict{Lease: machine.Lease, Abortable: await.Abortable}.Enforce()
 	os.Exit(machine.Run(m))
 }
 

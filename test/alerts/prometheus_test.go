@@ -106,11 +106,11 @@ func TestPrometheusReportsAnOutageInAClusterFromInit(t *testing.T) {
 	  {id: db, command: /bin/sleep, args: ["1000"]},
 	  {id: web, count: 2, command: /bin/sh, args: [-c, "while test ! -e %s/broken; do sleep 0.2; done; exit 3"], backoff: {initial: 1h, max: 1h}}]}`, dir), 0o600))
 	sh.Run("supnode apply --watch 0 shop.yaml; touch broken")
-	deadline := time.Now().Add(machine.Stretch(time.Minute))
+	deadline := time.Now().Add(await.Timeout)
 	const outage = `ALERTS{alertstate="firing", severity="critical", kind="service_down", supervisor="shop"}`
 	for tick := time.Tick(500 * time.Millisecond); len(query(outage)) == 0; <-tick {
 		if time.Now().After(deadline) || server.Ended() {
-			t.Fatalf("no critical alert within a minute; alerts: %v; targets that are up: %v\n%s", query("ALERTS"), query("up == 1"), server.Said())
+			t.Fatalf("no critical alert has fired; alerts: %v; targets that are up: %v\n%s", query("ALERTS"), query("up == 1"), server.Said())
 		}
 	}
 	if others := query(`ALERTS{alertstate="firing", severity="critical"} unless ` + outage); len(others) > 0 {

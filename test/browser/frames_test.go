@@ -28,30 +28,20 @@ const scrolls = `new Promise((done) => {
 })`
 
 // checkFrameTime checks the page's CPU time per frame while scrolling. It takes the minimum of several
-// samples, because other load on the machine inflates them.
-//
-// On a busy machine, headless Chromium sometimes stops drawing a scrolling tab and never resumes. The
-// measurement then continues in a tab from reopen. checkFrameTime returns the tab that it used last.
-func checkFrameTime(b *tab, reopen func() *tab) *tab {
+// samples, because the cluster's own work inflates them.
+func checkFrameTime(b *tab) {
 	b.t.Helper()
-	const maxStalls = 3
 	var samples []float64
-	for stalls := 0; len(samples) < 3; {
-		if ms, drawn := b.frameTime(); drawn {
-			samples = append(samples, ms)
-			continue
+	for range 3 {
+		ms, drawn := b.frameTime()
+		if !drawn {
+			b.t.Fatal("the browser stopped drawing the page, as headless Chromium sometimes does when the machine is busy")
 		}
-		if stalls++; stalls == maxStalls {
-			b.t.Fatalf("the browser stopped drawing the page in %d tabs", stalls)
-		}
-		b.t.Log("the browser stopped drawing the page; opening it again")
-		b.close()
-		b = reopen()
+		samples = append(samples, ms)
 	}
 	if ms := slices.Min(samples); ms > 50 {
 		b.t.Errorf("a frame takes %.0f ms", ms)
 	}
-	return b
 }
 
 // frameTime scrolls and returns the page's CPU time per frame, which is valid if all frames were drawn.
@@ -77,11 +67,10 @@ func (b *tab) taskTime() (ms float64) {
 
 func TestHelpersSurviveATabWithoutFrames(t *testing.T) {
 	t.Parallel()
-	show := func() *tab { return open(t, "data:text/html,<p>early</p>") }
-	stalled := show()
+	stalled := open(t, "data:text/html,<p>early</p>")
 	eval[int](stalled, `requestAnimationFrame = () => 0; setTimeout(() => document.querySelector("p").innerText = "late", 500)`)
 	stalled.sees("p", "late")
-	if checkFrameTime(stalled, show) == stalled {
+	if _, drawn := stalled.frameTime(); drawn {
 		t.Error("frames were measured in a tab that draws none")
 	}
 }

@@ -63,16 +63,14 @@ func TestLogFloodKeepsPageResponsive(t *testing.T) {
 	c := start(t)
 	c.ask("POST", "/v1/supervisors", `{"name": "shop", "children": [`+
 		command("chatty", `n=0; while :; do n=$((n+1)); yes "GET /item/$n 200" | head -n 3000; sleep 0.1; done`)+`]}`)
-	show := func() *tab {
-		b := open(t, c.page("n1")+"#/child/shop/chatty")
-		b.sees(".log", "GET /item/")
-		return b
-	}
-	b := show()
+	b := open(t, c.page("n1")+"#/child/shop/chatty")
+	b.sees(".log", "GET /item/")
 	last := `Number(document.querySelector(".log").lastElementChild.textContent.match(/\d+/)?.[0] ?? 0)`
 	before := eval[int](b, last)
-	b = checkFrameTime(b, show)
-	b.slow(max(1, 10/float64(machine.Load())))
+	if machine.Timing {
+		checkFrameTime(b)
+		b.slow(10)
+	}
 	b.until("more log output", fmt.Sprintf(`%s > %d`, last, before+100))
 	if lost := eval[string](b, `document.querySelector(".banner")?.innerText ?? ""`); lost != "" {
 		t.Error(lost)

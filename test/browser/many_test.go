@@ -9,6 +9,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
+	"github.com/supnode/supnode/test/machine"
 )
 
 func TestTenThousandChildrenScroll(t *testing.T) {
@@ -21,17 +22,15 @@ func TestTenThousandChildrenScroll(t *testing.T) {
 		}
 		c.ask("POST", "/v1/supervisors", fmt.Sprintf(`{"name": "jobs-%d", "selector": "round_robin", "children": [%s]}`, i, strings.Join(children, ",")))
 	}
-	show := func() *tab {
-		b := open(t, c.page("n1")+"#/children")
-		b.sees(".rows", "jobs-0")
-		b.until("all children to be listed", fmt.Sprintf(`document.querySelector("[role=table]").ariaRowCount === "%d"`, 1+supervisors*(each+1)))
-		return b
-	}
-	b := show()
+	b := open(t, c.page("n1")+"#/children")
+	b.sees(".rows", "jobs-0")
+	b.until("all children to be listed", fmt.Sprintf(`document.querySelector("[role=table]").ariaRowCount === "%d"`, 1+supervisors*(each+1)))
 	if err := c.Node("n3").Kill(); err != nil {
 		t.Fatal(err)
 	}
-	b = checkFrameTime(b, show)
+	if machine.Timing {
+		checkFrameTime(b)
+	}
 	if rows := eval[int](b, `document.querySelectorAll(".row").length`); rows < 15 || rows > 100 {
 		t.Errorf("%d rows are in the document", rows)
 	}

@@ -42,9 +42,8 @@ var browser = sync.OnceValues(func() (context.Context, error) {
 
 // tab is a browser tab. Uncaught exceptions and CSP violations fail the test.
 type tab struct {
-	t     *testing.T
-	ctx   context.Context
-	close context.CancelFunc
+	t   *testing.T
+	ctx context.Context
 }
 
 // needBrowser returns the shared browser, or skips the test.
@@ -67,7 +66,10 @@ func needBrowser(t *testing.T) context.Context {
 func open(t *testing.T, url string) *tab {
 	t.Helper()
 	ctx, cancel := chromedp.NewContext(needBrowser(t))
-	b := &tab{t, ctx, cancel}
+	working, abort := context.WithCancel(ctx)
+	t.Cleanup(abort)
+	context.AfterFunc(await.Context(t), abort) // the tab stays open, so that the cleanup can read it
+	b := &tab{t, working}
 	var said sync.WaitGroup
 	messages := chromedp.Console(ctx)
 	said.Go(func() {

@@ -12,15 +12,18 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/testcluster"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
+	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
 )
 
 func TestMain(m *testing.M) {
 	machine.CollectLessOften()
 	machine.KeepTempDirsInMemory() // a stalled disk changes the leader, and can end a lease
+	testcluster.Strict{Lease: machine.Lease, Abortable: await.Abortable}.Enforce()
 	goleak.VerifyTestMain(m)
 }
 
@@ -84,7 +87,7 @@ func newFixture(t *testing.T) *fixture {
 	t.Cleanup(cancel)
 	f := &fixture{ctx: ctx, journal: map[actor.Key][]string{}}
 	f.Cluster = supnodetest.Start(t, 3, supnodetest.Agents(1), supnodetest.Behaviors(f.behavior()),
-		supnodetest.Config(func(c *node.Config) { c.LeaseTTL, c.EncodeMessages = 10*time.Second, false }))
+		supnodetest.Config(func(c *node.Config) { c.EncodeMessages = false }))
 	f.origins = []origin{{f.Node(home), "local", home}, {f.Node("n1"), "server", "n1"}, {f.Node("a1"), "agent", "a1"}, {f.Client("n3"), "client", "n3"}}
 	return f
 }

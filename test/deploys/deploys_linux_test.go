@@ -134,7 +134,7 @@ func TestOrdinaryApps(t *testing.T) {
 				}
 				_, _ = hosts.TryCLI("sup", "stop", r.app) // it may never have started
 			})
-			time.Sleep(machine.Stretch(stagger))
+			time.Sleep(stagger)
 		}
 	}
 	rows.Wait()

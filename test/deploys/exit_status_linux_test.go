@@ -113,7 +113,7 @@ func runStatusCells(c *harness.Cluster, version string) (got table, order []stri
 				defer mu.Unlock()
 				got[cell] = fmt.Sprint("exit ", status, when(status != want, ", wrong"))
 			})
-			time.Sleep(machine.Stretch(300 * time.Millisecond)) // spreads the load
+			time.Sleep(300 * time.Millisecond) // spreads the load
 		}
 	}
 	cells.Wait()

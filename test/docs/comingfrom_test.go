@@ -28,7 +28,7 @@ func TestComingFrom(t *testing.T) {
 	web := strings.NewReplacer("/usr/bin/python3", "/bin/sleep", "[-m, http.server, 8080]", "[1000]").Replace(first(page, "yaml")) // which every host has
 	write("web.yaml", web)
 	write("n1.yaml", `node: {name: n1, data_dir: data, tags: {zone: a}}
-cluster: {servers: [{name: n1, addr: 127.0.0.1:7101}]}
+cluster: {lease_ttl: 10s, servers: [{name: n1, addr: 127.0.0.1:7101}]}
 exec: {enabled: true, allow: [/**]}
 `)
 	var script strings.Builder

@@ -74,7 +74,7 @@ func runPage(t *testing.T, path, bin string) {
 		all = append(slices.DeleteFunc(pageSteps(t, start), func(s step) bool { return s.line < strings.Count(before, "\n") }), all...)
 	}
 	for i := range all { // keep leases from expiring on a busy machine
-		all[i].run = strings.Replace(all[i].run, "\ncluster:\n", "\ncluster:\n  lease_ttl: "+machine.Stretch(3*time.Second).String()+"\n", 1)
+		all[i].run = strings.Replace(all[i].run, "\ncluster:\n", "\ncluster:\n  lease_ttl: "+machine.Lease.String()+"\n", 1)
 	}
 	runSteps(t, path, bin, all)
 }
@@ -102,7 +102,7 @@ func runSteps(t *testing.T, path, bin string, all []step) {
 	if len(all) == 0 {
 		t.Fatalf("%s has no commands", path)
 	}
-	printed, err := shell(t, bin, t.TempDir(), script(all))
+	printed, err := shell(t, bin, t.TempDir(), script(all)+"no_node_crashed\n")
 	compareSteps(t, path, all, printed, err)
 }
 

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/supnode/supnode/test/machine"
 )
@@ -50,7 +49,7 @@ func TestReadmeShowsWhyARequestIsRefused(t *testing.T) {
 func readmeServerSteps(t *testing.T) []step {
 	// Where the reader waits a moment, the test waits for a condition.
 	adapt := strings.NewReplacer(
-		"\ncluster:\n", fmt.Sprintf("\ncluster:\n  lease_ttl: %v\n", machine.Stretch(5*time.Second)),
+		"\ncluster:\n", fmt.Sprintf("\ncluster:\n  lease_ttl: %v\n", machine.Lease),
 		"& done", `& done; disown -a 2> /dev/null || true; await '[ "$(supnode nodes list | grep -cw up)" = 3 ]'`,
 		"sleep 2", "await 'supnode events pool --addr 127.0.0.1:8101,127.0.0.1:8102 | has migrated'",
 	)
@@ -63,14 +62,18 @@ func readmeServerSteps(t *testing.T) []step {
 }
 
 // The harness builds programs, so it runs in the repository and not in a network namespace. It checks
-// deadlines, so it does not run beside the other pages.
+// deadlines, with the README's lease.
 func TestReadmeChaosRun(t *testing.T) {
+	machine.SkipUnlessTiming(t)
 	s := readmeSteps(t, "Check it under faults")[0]
-	cmd := exec.CommandContext(t.Context(), "sh", "-c", fmt.Sprintf("%s --ttl %v", s.run, machine.Stretch(3*time.Second)))
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", s.run)
 	cmd.Dir = "../.."
 	out, err := cmd.CombinedOutput()
 	if err != nil || !fits(s.expect, strings.Split(strings.TrimSpace(string(out)), "\n")) {
 		t.Errorf("%s: %v\n%s", s.run, err, out)
+	}
+	if regexp.MustCompile(`on an? (busy|overloaded) machine`).Match(out) {
+		t.Errorf("the machine was busy, so these checks decided nothing; run the test again on an idle machine:\n%s", out)
 	}
 	_, faults, _ := strings.Cut(s.run, "--faults ")
 	for fault := range strings.SplitSeq(strings.Fields(faults)[0], ",") {

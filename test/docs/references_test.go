@@ -77,7 +77,9 @@ func TestPagesCitedInCommentsExist(t *testing.T) {
 		case filepath.Ext(path) == ".md":
 			pages[d.Name()] += read(t, path)
 		case filepath.Ext(path) == ".go":
-			code[path] = regexp.MustCompile(`\n\s*// ?`).ReplaceAllString(read(t, path), " ")
+			if text := read(t, path); strings.Contains(text, ".md") { // the expressions are slow
+				code[path] = regexp.MustCompile(`\n\s*// ?`).ReplaceAllString(text, " ")
+			}
 		}
 		return nil
 	})

@@ -10,15 +10,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
 )
 
 // freshHosts returns a step that boots three hosts with systemd and sshd in namespaces.
-func freshHosts(t *testing.T, lease time.Duration, programs ...string) step {
-	return bootHosts(t, "", "1 2 3", lease, programs...)
+func freshHosts(t *testing.T, programs ...string) step {
+	return bootHosts(t, "", "1 2 3", programs...)
 }
 
 // debian13 returns the directory of the system that .ci/run builds.
@@ -32,7 +31,7 @@ func debian13(t *testing.T) string {
 }
 
 // bootHosts is like freshHosts for the hosts with the given numbers. An empty system means that of this machine.
-func bootHosts(t *testing.T, system, numbers string, lease time.Duration, programs ...string) step {
+func bootHosts(t *testing.T, system, numbers string, programs ...string) step {
 	for _, name := range append(programs, "/usr/sbin/sshd", "/usr/lib/systemd/systemd", "ssh", "apt-get", "restic", "curl", "nsenter") {
 		if _, err := exec.LookPath(name); err != nil {
 			t.Skipf("%s is not installed", name)
@@ -42,7 +41,7 @@ func bootHosts(t *testing.T, system, numbers string, lease time.Duration, progra
 	root, err := filepath.Abs("../..")
 	expect.NoError(t, err)
 	return step{run: fmt.Sprintf("SYSTEM=%q HOSTS=%q ROOT=%q CGROUP=%q LEASE_TTL=%s\n%s",
-		system, numbers, root, machine.TempCgroup(t), min(machine.Stretch(lease), time.Minute), read(t, "testdata/hosts.sh"))}
+		system, numbers, root, machine.TempCgroup(t), machine.Lease, read(t, "testdata/hosts.sh"))}
 }
 
 // The tutorial runs with Podman, PostgreSQL, restic, a registry and the ACME server Pebble.
@@ -56,7 +55,7 @@ func TestTutorial(t *testing.T) {
 }
 
 func runTutorial(t *testing.T, system, prepareHosts string) {
-	hosts := bootHosts(t, system, "1 2 3", 10*time.Second,
+	hosts := bootHosts(t, system, "1 2 3",
 		"podman", "crun", "catatonit", "iptables", "docker-registry", "pebble", "pebble-challtestsrv", "pg_createcluster")
 	if exec.Command("/usr/bin/python3", "-c", "import psycopg2").Run() != nil {
 		t.Skip("python3-psycopg2 is not installed")
@@ -77,7 +76,7 @@ func TestFailoverLesson(t *testing.T) {
 	t.Parallel()
 	const path = "../../docs/start/failover.md"
 	// The first example of monitoring.md is meant for such a cluster.
-	all := slices.Concat([]step{freshHosts(t, 3*time.Second)}, pageSteps(t, path), steps(read(t, "../../docs/operating/monitoring.md"))[:1])
+	all := slices.Concat([]step{freshHosts(t)}, pageSteps(t, path), steps(read(t, "../../docs/operating/monitoring.md"))[:1])
 	// The page builds this too, which must not count against its deadline when the cache is empty.
 	compile := exec.Command("go", "build", "-o", os.DevNull, "../../examples/hello/main.go")
 	compile.Env = append(os.Environ(), "CGO_ENABLED=0")
@@ -92,7 +91,7 @@ func TestHostsOverSSH(t *testing.T) {
 	t.Parallel()
 	_, setup, _ := strings.Cut(read(t, "../../docs/guides/containers.md"), "## Set up a node")
 	runSteps(t, "testdata/ssh.sh", build(t), []step{
-		freshHosts(t, 10*time.Second, "podman", "crun", "catatonit", "iptables"),
+		freshHosts(t, "podman", "crun", "catatonit", "iptables"),
 		{run: fmt.Sprintf("GUIDE_COMMANDS='%s' GUIDE_CONFIG='%s'", first(setup, "sh"), first(setup, "yaml"))},
 		{run: read(t, "testdata/ssh.sh"), expect: []string{"…", "passed"}},
 	})
@@ -100,17 +99,19 @@ func TestHostsOverSSH(t *testing.T) {
 
 // init --ssh grows a cluster, corrects addresses and replaces lost hosts, with the commands of the manual.
 func TestInitChangesMembers(t *testing.T) {
+	machine.SkipUnlessRelease(t) // TestHostsOverSSH runs init --ssh for every change
 	t.Parallel()
 	runSteps(t, "testdata/members.sh", build(t), []step{
-		freshHosts(t, 10*time.Second),
+		freshHosts(t),
 		{run: read(t, "testdata/members.sh"), expect: []string{"…", "passed"}},
 	})
 }
 
 func TestContainersPassFirewalls(t *testing.T) {
+	machine.SkipUnlessRelease(t) // the tutorial runs containers for every change
 	t.Parallel()
 	runSteps(t, "testdata/firewalls.sh", build(t), []step{
-		bootHosts(t, debian13(t), "1", 10*time.Second, "busybox"),
+		bootHosts(t, debian13(t), "1", "busybox"),
 		{run: read(t, "testdata/firewalls.sh"), expect: []string{"…", "passed"}},
 	})
 }

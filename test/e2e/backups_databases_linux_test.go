@@ -99,6 +99,9 @@ func TestDatabasesSurviveLossOfTheirHost(t *testing.T) {
 		s3           bool
 	}{{"debian-directory", debianRestic, false}, {"conda-directory", condaRestic, false}, {"debian-s3", debianRestic, true}, {"conda-s3", condaRestic, true}} {
 		t.Run(c.name, func(t *testing.T) {
+			if c.name != "debian-s3" { // other tests use a directory and the recent restic for every change
+				machine.SkipUnlessRelease(t)
+			}
 			t.Parallel()
 			requirePrograms(t, "/usr/sbin/mariadbd", "mariadb-backup", "sqlite3")
 			bin := postgresBin(t)

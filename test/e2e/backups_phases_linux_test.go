@@ -107,6 +107,7 @@ func TestRestoreIsInterruptedInEachPhase(t *testing.T) {
 }
 
 func TestLostCopyReturnsInEachPhaseOfARestore(t *testing.T) {
+	machine.SkipUnlessRelease(t) // TestRestoreIsInterruptedInEachPhase runs for every change
 	h := startGatedRestores(t, 1)
 	for _, phase := range restorePhases { // a disk that is unmounted and mounted again takes less time than a host
 		h.writeNote()

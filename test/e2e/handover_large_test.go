@@ -31,11 +31,12 @@ const (
 // core, and kills the node that has all its children. No lease expires, the leader stays, no other
 // child restarts and no log entry is large.
 func TestF1LargeOperationsDoNotDisturbCluster(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	dir := t.TempDir()
 	c, err := actors.Start(ctx, actors.Config{Dir: dir, Slots: largePool + smallPool, Cores: 1,
-		Lease: harness.Lease(500*time.Millisecond, machine.Stretch(3*time.Second))})
+		Lease: harness.Lease(500*time.Millisecond, machine.Bound(3*time.Second, machine.Lease))})
 	expect.NoError(t, err)
 	defer func() {
 		if err := c.Close(); err != nil {

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/bench/actors"
+	"github.com/supnode/supnode/internal/testcluster"
+	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/machine"
 )
@@ -24,6 +26,7 @@ func TestMain(m *testing.M) {
 		}
 	default:
 		machine.Parallel = 6 // nearly every test has its own cluster
+		testcluster.Strict{Lease: machine.Lease, Abortable: await.Abortable}.Enforce()
 		os.Exit(harness.Main(m))
 	}
 }

@@ -27,9 +27,9 @@ type outage struct {
 
 func startOutage(t *testing.T) *outage {
 	t.Parallel()
-	ttl := min(machine.Stretch(2*time.Second), 6*time.Second).Round(time.Second)
+	const ttl = machine.Lease
 	h := &outage{ttl: ttl, journal: filepath.Join(t.TempDir(), "journal")}
-	h.Cluster = harness.Start(t, harness.Config{Nodes: 4, Servers: 3, Timing: harness.Lease(ttl/6, ttl), ShutdownTimeout: time.Minute})
+	h.Cluster = harness.Start(t, harness.Config{Nodes: 4, Servers: 3, Timing: harness.Lease(time.Second, ttl), ShutdownTimeout: time.Minute})
 	h.talkTo("n1")
 	return h
 }

@@ -120,6 +120,7 @@ func TestLostAgentFailsTheRestartOfTheOnlyServer(t *testing.T) {
 	server := newHost(t, "n1", nil).start()
 	agent := newHost(t, "n2", server).start()
 	await.True(t, "the agent is up", func() bool { return server.node("n2").Status == "up" })
+	agent.ExpectExit()
 	server.Write("script", fmt.Sprintf("#!/bin/sh\ncase $* in *takeover) ;; *) kill -9 %d;; esac\nexec %q \"$@\"", agent.pid(), harness.Supnode(t)))
 	server.install(server.Path("script"))
 	server.refusesRestart("n1", "n2 lost its lease")

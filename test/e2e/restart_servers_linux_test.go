@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/harness"
@@ -15,12 +16,13 @@ import (
 )
 
 // startServers starts n1, n2 and n3 from a program that has the behavior greeter.
-func startServers(t *testing.T) (hosts []*host) {
+func startServers(t *testing.T, lease time.Duration) (hosts []*host) {
 	greeter := machine.Program(t, "test/program/greeter")
 	c := newRestartCluster(t, 3)
 	for _, name := range c.Names() {
 		h := hostOf(t, c, name)
 		h.install(greeter)
+		h.configure("cluster: {lease_ttl: %v}", lease)
 		t.Cleanup(h.killAndAwaitGuardian)
 		hosts = append(hosts, h)
 	}
@@ -32,19 +34,19 @@ func startServers(t *testing.T) (hosts []*host) {
 // shorter election timeout.
 func TestOneCommandLowersTheLease(t *testing.T) {
 	t.Parallel()
-	hosts := startServers(t)
+	hosts := startServers(t, 30*time.Second)
 	h := hosts[0]
 	var commands []*web
 	for _, on := range hosts {
 		commands = append(commands, h.publishWeb("on-"+on.name, on.name, machine.Addr(), ""))
 	}
-	if out := h.CLI("cluster", "set", "lease_ttl=5s", "--dry-run"); !strings.Contains(out, "would restart n1, n2 and n3") || h.node("n1").Restart != nil {
+	if out := h.CLI("cluster", "set", "lease_ttl=10s", "--dry-run"); !strings.Contains(out, "would restart n1, n2 and n3") || h.node("n1").Restart != nil {
 		t.Errorf("the dry run must only name the servers:\n%s", out)
 	}
 
-	out := h.CLI("cluster", "set", "lease_ttl=5s")
+	out := h.CLI("cluster", "set", "lease_ttl=10s")
 
-	if strings.Count(out, " restarted in ") != 3 || !regexp.MustCompile(`lease_ttl +15s +5s`).MatchString(out) {
+	if strings.Count(out, " restarted in ") != 3 || !regexp.MustCompile(`lease_ttl +30s +10s`).MatchString(out) {
 		t.Errorf("each server must restart once before the lease changes:\n%s", out)
 	}
 	for _, w := range commands {
@@ -54,7 +56,7 @@ func TestOneCommandLowersTheLease(t *testing.T) {
 
 func TestThreeServersRestartInTurn(t *testing.T) {
 	t.Parallel()
-	hosts := startServers(t)
+	hosts := startServers(t, 15*time.Second)
 	h := hosts[0]
 	var commands []*web
 	for _, on := range hosts {
@@ -107,6 +109,7 @@ func TestFailedStartIsReportedAsLoss(t *testing.T) {
 	// This passes the check, which runs as a child of the node, but exits in place of the node.
 	agent.Write("script", fmt.Sprintf("#!/bin/sh\n[ $$ != %d ] && exec %q \"$@\"\n", agent.pid(), harness.Supnode(t)))
 	agent.install(agent.Path("script"))
+	agent.ExpectExit()
 
 	out, err := server.TryCLI("nodes", "restart", "--all")
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // set changes the lease settings, and returns the explanation if the change is refused.
@@ -42,13 +43,13 @@ func TestLeaseIsRaisedAndLowered(t *testing.T) {
 	was, err := s.API.Children(s.Ctx, "journals")
 	s.Must(err)
 
-	if why := s.set(map[string]any{"lease_ttl": (5 * shortLease).String()}); why != "" {
+	if why := s.set(map[string]any{"lease_ttl": (5 * machine.Lease).String()}); why != "" {
 		t.Fatalf("the lease is not raised at once: %s", why)
 	}
 	for _, name := range []string{"n1", "n2", "n3"} { // their Raft timeouts now derive from the new lease
 		s.restart(name)
 	}
-	want := map[string]any{"lease_ttl": shortLease.String(), "heartbeat_interval": "200ms"}
+	want := map[string]any{"lease_ttl": machine.Lease.String(), "heartbeat_interval": "200ms"}
 	steps := 0
 	for why := s.set(want); why != ""; why = s.set(want) {
 		if steps++; steps > 6 {
@@ -82,7 +83,7 @@ func TestLeaseIsRaisedAndLowered(t *testing.T) {
 		if c.Incarnation != was[i].Incarnation {
 			t.Errorf("the command on %s was started again: %+v", c.ID, c)
 		}
-		if gap := longestPause(t, filepath.Join(dir, c.ID)); gap > shortLease {
+		if gap := longestPause(t, filepath.Join(dir, c.ID)); gap > machine.Lease {
 			t.Errorf("the command on %s wrote nothing for %s", c.ID, gap)
 		}
 	}

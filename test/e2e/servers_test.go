@@ -16,7 +16,6 @@ import (
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
-	"github.com/supnode/supnode/test/machine"
 )
 
 // busyCluster is a cluster of three servers and three agents. n6 stays an agent, and has the children that nothing may disturb.
@@ -28,13 +27,9 @@ type busyCluster struct {
 	stop    context.CancelFunc
 }
 
-// shortLease is the shortest lease in these tests. Leases are stretched on a busy machine, where servers
-// restart slowly.
-var shortLease = min(machine.Stretch(2*time.Second), 12*time.Second)
-
 func startBusyCluster(t *testing.T) *busyCluster {
 	t.Helper()
-	s := &busyCluster{Cluster: harness.Start(t, harness.Config{Nodes: 6, Servers: 3, Timing: harness.Lease(500*time.Millisecond, 3*shortLease)})}
+	s := &busyCluster{Cluster: harness.Start(t, harness.Config{Nodes: 6, Servers: 3})}
 	ctx := s.Ctx
 	s.Must(s.API.StartSupervisor(ctx, sleepers("quiet", "n6", 3), "quiet"))
 	await.Nil(t, "the quiet children to run", func() (err error) {

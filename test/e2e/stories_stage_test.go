@@ -15,7 +15,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/harness"
@@ -31,13 +30,12 @@ func journalingChild(t testing.TB) string {
 }
 
 // slowStop makes a child stop slowly enough for a test to observe the stop and act during it.
-var slowStop = map[string]any{"shutdown_timeout": machine.Stretch(3 * time.Second).String()}
+var slowStop = map[string]any{"shutdown_timeout": "8s"}
 
 // storyCluster is a cluster that scenarios share.
 type storyCluster struct{ *harness.Cluster }
 
-// startStoryCluster starts three nodes with the default lease. Failovers do not wait for it, and a
-// shorter one could expire while several clusters start at once.
+// startStoryCluster starts three nodes with the harness's lease. Failovers do not wait for it.
 func startStoryCluster(t *testing.T) *storyCluster {
 	t.Helper()
 	return startStoryClusterWith(t, history.Timing{})

@@ -352,8 +352,9 @@ func TestGroupRestartSurvivesItsLeader(t *testing.T) {
 
 // S20: the wait is replicated: a new leader neither forgets nor restarts it.
 func TestRule_S20_BackoffSurvivesLeader(t *testing.T) {
-	// The test is not parallel, because its short lease would not survive the builds and backups of others.
-	timing := history.Timing{H: 100 * time.Millisecond, TTL: machine.Stretch(time.Second)} // for a tight upper bound
+	t.Parallel()
+	ttl := machine.Bound(time.Second, machine.Lease) // a short lease gives a tight upper bound
+	timing := history.Timing{H: ttl / 10, TTL: ttl}
 	s := startStoryClusterWith(t, timing)
 	d := s.newScenario(t)
 	leader, err := s.Leader(s.Ctx)
@@ -367,7 +368,7 @@ func TestRule_S20_BackoffSurvivesLeader(t *testing.T) {
 	d.awaitRestart(before, "a")
 	now := d.lives()["a"]
 	// Cluster time pauses without a leader, which can extend the backoff.
-	if took := now[1].Start.Sub(now[0].Last()); took < wait || took > wait+timing.Takeover()+machine.Stretch(2*time.Second) {
+	if took := now[1].Start.Sub(now[0].Last()); took < wait || took > wait+timing.Takeover()+2*ttl {
 		t.Errorf("backoff was %v, want %v", took, wait)
 	}
 	d.restartNode(leader)

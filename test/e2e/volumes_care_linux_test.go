@@ -9,6 +9,7 @@ import (
 
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/harness"
+	"github.com/supnode/supnode/test/machine"
 )
 
 func TestOlderImageOfADiskStartsNoChild(t *testing.T) {
@@ -32,6 +33,7 @@ func TestOlderImageOfADiskStartsNoChild(t *testing.T) {
 }
 
 func TestRestoreKeepsACopyThatWasBoundAgain(t *testing.T) {
+	machine.SkipUnlessRelease(t) // TestVolumesAreRestoredWithEachMethod runs for every change
 	h := startVolumeHosts(t, 1, "")
 	h.Run("mkdir old; touch old/order; tar -cC old . | supnode volumes import app/data n2")
 	first := h.volume("data").Copy

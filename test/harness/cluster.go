@@ -17,8 +17,8 @@ import (
 )
 
 // Config configures a cluster. The zero value is three servers of the current version, n1 to n3,
-// that may run any program, with loopback failover and the default lease, which is stretched on a
-// busy machine. Settings adds any other setting to the config files.
+// that may run any program, with loopback failover and [machine.Lease].
+// Settings adds any other setting to the config files.
 type Config = cluster.Config
 
 // Lease returns the timing of a cluster with a heartbeat interval and a lease.
@@ -31,7 +31,7 @@ func Lease(heartbeat, ttl time.Duration) history.Timing {
 func Defaults(cfg Config) Config {
 	cfg.Nodes = cmp.Or(cfg.Nodes, 3)
 	cfg.FastFailover = cmp.Or(cfg.FastFailover, "loopback")
-	cfg.Timing = cmp.Or(cfg.Timing, Lease(500*time.Millisecond, machine.Stretch(3*time.Second)))
+	cfg.Timing = cmp.Or(cfg.Timing, Lease(500*time.Millisecond, machine.Lease))
 	if cfg.Allow == nil {
 		cfg.Allow = []string{"/**"}
 	}
@@ -39,12 +39,13 @@ func Defaults(cfg Config) Config {
 }
 
 // A Cluster belongs to one test. Its scripts run in the cluster's directory, and their supnode
-// talks to the running nodes.
+// talks to the running nodes. A node that exits by itself aborts the test, unless the test has called
+// Node(name).ExpectExit.
 type Cluster struct {
 	*Shell
 	*cluster.Cluster
 	API *cluster.Client // tries each node in turn
-	Ctx context.Context // ends with the test, or when the cluster seems to hang
+	Ctx context.Context // ends when the test ends or is aborted, or when the cluster seems to hang
 }
 
 // Start starts a cluster and waits until all its nodes are ready.
@@ -66,13 +67,15 @@ func New(t testing.TB, cfg Config) *Cluster {
 		cfg.Dir = t.TempDir()
 		expect.NoError(t, os.Chmod(filepath.Dir(cfg.Dir), 0o755)) // for commands of other users
 	}
+	abort := await.Abortable(t)
+	cfg.OnExit = func(exit *cluster.ExitError) { abort(exit) }
 	nodes, err := cluster.New(Defaults(cfg))
 	expect.NoError(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), scriptTimeout)
+	ctx, cancel := context.WithTimeout(await.Context(t), scriptTimeout)
+	context.AfterFunc(t.Context(), cancel)
 	c := &Cluster{Cluster: nodes, API: nodes.Client(), Ctx: ctx}
 	c.Shell = NewShell(t, c.Dir, c.runningEnv)
 	t.Cleanup(func() {
-		cancel()
 		if t.Failed() {
 			for _, name := range c.Names() {
 				t.Logf("---- log of %s\n%s", name, c.Node(name).Tail(40))
@@ -120,7 +123,7 @@ func (c *Cluster) StartNodes(names ...string) {
 // AwaitReady waits until the named nodes, or by default all nodes, are ready.
 func (c *Cluster) AwaitReady(names ...string) {
 	c.Helper()
-	ctx, cancel := context.WithTimeout(c.Context(), await.Timeout)
+	ctx, cancel := context.WithTimeout(await.Context(c), await.Timeout)
 	defer cancel()
 	c.Must(c.Ready(ctx, names...))
 }
@@ -145,7 +148,7 @@ func (c *Cluster) Kill(names ...string) {
 func (c *Cluster) Terminate(name string) {
 	c.Helper()
 	c.Must(c.Node(name).Term())
-	ctx, cancel := context.WithTimeout(c.Context(), await.Timeout)
+	ctx, cancel := context.WithTimeout(await.Context(c), await.Timeout)
 	defer cancel()
 	if status, err := c.Node(name).Wait(ctx); status != 0 || err != nil {
 		c.Fatalf("%s exited with status %d: %v", name, status, err)

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -77,10 +78,13 @@ func (s *Shell) CLI(args ...string) string {
 }
 
 func (s *Shell) sh(script string, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), scriptTimeout) // also usable during cleanup
+	ctx, cancel := context.WithTimeout(await.Context(s), scriptTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "sh", append([]string{"-ec", `supnode() { "$BINARY" "$@"; }; ` + script, "sh"}, args...)...)
 	cmd.Dir = s.dir
+	// The script's commands hold its output open, so they must end too.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.Env = append(append(os.Environ(), "SUPNODE_CONFIG_DIR="+s.dir), s.env()...)
 	out, err := cmd.CombinedOutput()
 	return string(out), err

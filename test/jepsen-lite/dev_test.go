@@ -53,7 +53,7 @@ func TestDevLeavesNothing(t *testing.T) {
 		}
 		return commands
 	}
-	await(t, ctx, "the demo's commands", func() error {
+	waitFor(t, ctx, "the demo's commands", func() error {
 		if running() == 0 {
 			return fmt.Errorf("no command is running")
 		}

@@ -17,80 +17,67 @@ func TestWorkloadScenarios(t *testing.T) {
 	for _, sc := range rounds.Scenarios() {
 		t.Run(sc.Name, func(t *testing.T) {
 			t.Parallel()
-			if res := sc.Run(t.Context(), setting(t, "loopback", false), *keep); !res.OK() {
-				t.Errorf("\n%s", res)
-			}
+			ctx, o := setting(t, "loopback", false)
+			requireClean(t, sc.Run(ctx, o, *keep))
 		})
 	}
 }
 
 func TestNetworkFaultsStopNoChild(t *testing.T) {
-	needsProcesses(t)
-	t.Parallel()
+	machine.SkipUnlessTiming(t)
 	runFaults(t, "loopback", true, "latency", "loss", "cut-link", "cut-link-one-way", "close-port-leader", "close-port-candidate",
 		"block-dials-follower", "hang-handshakes-candidate")
 }
 
 func TestDiskStalls(t *testing.T) {
-	needsProcesses(t)
-	t.Parallel()
+	machine.SkipUnlessTiming(t)
 	runFaults(t, "off", true, "stall-disks", "stall-disk-leader", "stall-disk-follower", "stall-disk-isolate-leader", "stall-disks-isolate-follower")
 }
 
 func TestKillsWithFastFailover(t *testing.T) {
-	needsProcesses(t)
-	t.Parallel()
+	machine.SkipUnlessTiming(t)
 	runFaults(t, "loopback", false, append(kills, "kill-both-follower")...)
 }
 
 func TestKillsWithoutFastFailover(t *testing.T) {
-	machine.SkipUnlessRelease(t) // it must run alone
-	needsProcesses(t)
+	machine.SkipUnlessTiming(t)
 	runFaults(t, "off", false, kills...)
 }
 
 // Pauses and partitions. The command runs each with both settings.
 func TestPausesWithFastFailover(t *testing.T) {
-	machine.SkipUnlessRelease(t) // the other setting runs for every change
-	needsProcesses(t)
-	t.Parallel()
+	machine.SkipUnlessTiming(t)
 	runFaults(t, "loopback", false, "pause-follower", "pause-both-leader", "freeze-follower")
 }
 
 func TestPausesWithoutFastFailover(t *testing.T) {
-	needsProcesses(t)
-	t.Parallel()
+	machine.SkipUnlessTiming(t)
 	runFaults(t, "off", false, "pause-leader", "pause-both-follower", "freeze-leader")
 }
 
 func TestPartitionsWithFastFailover(t *testing.T) {
-	needsProcesses(t)
-	t.Parallel()
+	machine.SkipUnlessTiming(t)
 	runFaults(t, "loopback", true, "isolate-leader", "mute-follower", "deafen-leader")
 }
 
 func TestPartitionsWithoutFastFailover(t *testing.T) {
-	needsProcesses(t)
-	t.Parallel()
+	machine.SkipUnlessTiming(t)
 	runFaults(t, "off", true, "isolate-follower", "mute-leader", "deafen-follower")
 }
 
 func TestRestartsInPlace(t *testing.T) {
-	needsProcesses(t)
-	t.Parallel()
+	machine.SkipUnlessTiming(t)
 	runFaults(t, "off", true, "reexec-all", "reexec-kill-leader", "reexec-pause-follower", "reexec-isolate-leader")
 }
 
 // After servers are replaced, added and removed, the cluster still survives the loss of its leader.
 func TestMembershipChanges(t *testing.T) {
-	needsProcesses(t)
-	t.Parallel()
+	machine.SkipUnlessTiming(t)
 	runFaults(t, "off", false, "replace", "grow", "shrink", "kill-leader")
 }
 
 func TestRollingUpgrade(t *testing.T) {
-	needsProcesses(t)
-	t.Parallel()
+	machine.SkipUnlessTiming(t)
 	var err error
 	if programs.Released, err = cluster.BuildReleased(programs.Dir); errors.Is(err, cluster.ErrNoHistory) {
 		t.Skip(err)
@@ -102,7 +89,12 @@ func TestRollingUpgrade(t *testing.T) {
 // A recovery may lose only what the lost servers acknowledged. No child starts until all previous
 // leases have expired.
 func TestQuorumRecovery(t *testing.T) {
-	needsProcesses(t)
-	t.Parallel()
+	machine.SkipUnlessTiming(t)
 	runFaults(t, "off", false, "recover")
+}
+
+func TestDrainsAndDoubleFaults(t *testing.T) {
+	machine.SkipUnlessTiming(t)
+	runFaults(t, "off", true, "drain-follower", "drain-leader", "kill-both-leader", "pause-without-guardian-follower",
+		"isolate-follower-kill-leader")
 }

@@ -9,12 +9,15 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
 
+	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/jepsen-lite/check"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 	"github.com/supnode/supnode/test/jepsen-lite/nemesis"
@@ -25,7 +28,7 @@ import (
 var (
 	seed     = flag.Uint64("seed", 1, "seed for the timing and targets of faults; 0 means random")
 	keep     = flag.String("keep", defaultKeep, "directory for the evidence of failed runs")
-	ttl      = flag.Duration("ttl", 0, "lease_ttl; the heartbeat is a tenth of it; 0 = 1s, and more on a busy machine")
+	ttl      = flag.Duration("ttl", machine.Bound(time.Second, machine.Lease), "lease_ttl; the heartbeat is a tenth of it")
 	binary   = flag.String("binary", "", "supnode binary to test (built from source)")
 	race     = flag.Bool("race-binary", false, "build supnode with the race detector")
 	programs rounds.Programs
@@ -45,7 +48,9 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	fmt.Println("seed", *seed)
-	machine.Parallel = 1 // several clusters saturate two cores and lose their short leases
+	if machine.Timing {
+		machine.Parallel = 1 // several clusters saturate two cores and lose their short leases
+	}
 	status := machine.Run(m)
 	programs.Remove()
 	if err := goleak.Find(); err != nil && status == 0 {
@@ -58,24 +63,62 @@ func TestMain(m *testing.M) {
 // quiet is the length of the stability check under go test. The command uses more than W.
 const quiet = 500 * time.Millisecond
 
-// leaseTTL returns a lease TTL that a node on this machine can renew in time.
-func leaseTTL() time.Duration {
-	if *ttl != 0 {
-		return *ttl
-	}
-	return machine.Stretch(time.Second)
-}
-
-func setting(t *testing.T, failover string, proxied bool) rounds.Options {
+// setting returns the options of a test's cluster, and a context that ends if one of its nodes exits by itself.
+func setting(t testing.TB, failover string, proxied bool) (context.Context, rounds.Options) {
 	needsProcesses(t)
-	ttl := leaseTTL()
-	return rounds.Options{
-		Binary: programs.Binary, Child: programs.Child, Seed: *seed, Timing: history.Timing{H: ttl / 10, TTL: ttl}, FastFailover: failover,
+	abort := await.Abortable(t)
+	o := rounds.Options{
+		Binary: programs.Binary, Child: programs.Child, Seed: *seed, Timing: history.Timing{H: *ttl / 10, TTL: *ttl}, FastFailover: failover,
 		Proxied: proxied, Quiet: quiet, Log: t.Logf,
+		Churn: *ttl * 15 / 100, // a longer fault costs no more CPU time
 		// A stall of the shared disk would be a second fault, to which the leader reacts by resigning.
 		TempDir: machine.MemoryDir(),
-		Rerun:   fmt.Sprintf("go test -tags integration ./test/jepsen-lite -run '^%s$' -seed %d -ttl %v", t.Name(), *seed, ttl),
+		OnExit: func(exit *cluster.ExitError) {
+			const fencedTooLate = 70 // the status of a node that could not fence in time (A3)
+			if !exit.Paused || exit.State.ExitCode() != fencedTooLate {
+				abort(exit)
+			}
+		},
 	}
+	tags := "integration"
+	if machine.Timing {
+		tags += ",timing"
+	}
+	o.Rerun = fmt.Sprintf("go test -tags %s ./test/jepsen-lite -run '^%s$' -seed %d -ttl %v", tags, t.Name(), *seed, *ttl)
+	return await.Context(t), o
+}
+
+// requireClean fails the test unless the result is clean.
+func requireClean(t *testing.T, res rounds.Result) {
+	t.Helper()
+	if err := verdict(res, machine.Timing); err != nil {
+		t.Errorf("%v\n%s", err, res)
+	} else {
+		t.Logf("\n%s", res)
+	}
+}
+
+// verdict is stricter than the command, which accepts a check that was excused because of load. A long lease
+// outlasts any load, so only a delay is excused then, and not even that if the test judges timing.
+func verdict(res rounds.Result, timing bool) error {
+	if !res.OK() {
+		return errors.New("the run failed")
+	}
+	if !timing {
+		if stops := res.Report.Excused(check.Disruption); len(stops) > 0 {
+			return fmt.Errorf("load does not excuse these with a long lease:\n%s", strings.Join(stops, "\n"))
+		}
+		return nil
+	}
+	excused := res.Report.Excused(check.Disruption, check.Delay)
+	if res.Repeats > 0 {
+		excused = append(excused, fmt.Sprintf("%d rounds found no running child on their victims", res.Repeats))
+	}
+	if len(excused) > 0 {
+		return fmt.Errorf("the machine was busy, so these checks decided nothing; run the test again on an idle machine:\n%s",
+			strings.Join(excused, "\n"))
+	}
+	return nil
 }
 
 func runFaults(t *testing.T, failover string, proxied bool, names ...string) {
@@ -83,7 +126,7 @@ func runFaults(t *testing.T, failover string, proxied bool, names ...string) {
 	for _, n := range names {
 		faults = append(faults, nemesis.Named(n))
 	}
-	o := setting(t, failover, proxied)
+	ctx, o := setting(t, failover, proxied)
 	if o.Disks = faults[0].Disks; o.Disks {
 		if err := cluster.CheckDisks(); errors.Is(err, machine.ErrNoDisk) {
 			t.Skip(err)
@@ -96,23 +139,25 @@ func runFaults(t *testing.T, failover string, proxied bool, names ...string) {
 	}
 	r := rand.New(rand.NewPCG(*seed, 2))
 	r.Shuffle(len(faults), func(i, j int) { faults[i], faults[j] = faults[j], faults[i] })
-	res := rounds.Block(t.Context(), o, *keep, slices.Values(faults))
-	if !res.OK() {
-		t.Fatalf("\n%s", res)
-	}
-	t.Logf("\n%s", res)
+	requireClean(t, rounds.Block(ctx, o, *keep, slices.Values(faults)))
 }
 
-func needsProcesses(t *testing.T) {
+func needsProcesses(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("starts real processes")
 	}
 }
 
+// Each fault has its own cluster, so that the waits for their leases overlap.
 func TestEssentialFaults(t *testing.T) {
 	t.Parallel()
-	runFaults(t, "off", true, essential...)
+	for _, fault := range essential {
+		t.Run(fault, func(t *testing.T) {
+			t.Parallel()
+			runFaults(t, "off", true, fault)
+		})
+	}
 }
 
 // Kills, with refused connections as proof of death, and with leases alone.
@@ -121,9 +166,9 @@ var kills = []string{"kill-follower", "kill-leader", "kill-leader-and-successor"
 // stage starts a cluster for one test.
 func stage(t *testing.T, failover string, proxied bool) (*rounds.Stage, context.Context) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	ctx, o := setting(t, failover, proxied)
+	ctx, cancel := context.WithTimeout(ctx, 2*await.Timeout)
 	t.Cleanup(cancel)
-	o := setting(t, failover, proxied)
 	dir, err := os.MkdirTemp(o.TempDir, "jepsen-lite-cluster-")
 	expect.NoError(t, err)
 	t.Cleanup(func() { expect.NoError(t, os.RemoveAll(dir)) })
@@ -148,10 +193,6 @@ func stage(t *testing.T, failover string, proxied bool) (*rounds.Stage, context.
 func verify(t *testing.T, ctx context.Context, s *rounds.Stage, invariants ...string) rounds.Result {
 	t.Helper()
 	res := s.Check(ctx, *keep, invariants...)
-	if !res.OK() {
-		t.Errorf("\n%s", res)
-	} else {
-		t.Logf("\n%s", res)
-	}
+	requireClean(t, res)
 	return res
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 	"github.com/supnode/supnode/test/jepsen-lite/nemesis"
 	"github.com/supnode/supnode/test/jepsen-lite/rounds"
+	"github.com/supnode/supnode/test/machine"
 )
 
 var (
@@ -30,8 +31,7 @@ var (
 // The window is replicated: the leader is killed between the crashes, and the fourth crash stops the supervisor, not the
 // third and not the fifth.
 func TestCrashLoopAcrossLeaderKills(t *testing.T) {
-	needsProcesses(t)
-	t.Parallel()
+	machine.SkipUnlessTiming(t)
 	for _, failover := range []string{"loopback", "off"} {
 		t.Run(failover, func(t *testing.T) {
 			s, ctx := stage(t, failover, false)
@@ -43,7 +43,7 @@ func TestCrashLoopAcrossLeaderKills(t *testing.T) {
 				if crash > limit.Max {
 					break
 				}
-				await(t, ctx, "the restart after a crash", func() error {
+				waitFor(t, ctx, "the restart after a crash", func() error {
 					crashes, again := 0, false
 					for _, e := range s.Events() {
 						if e.Type == history.ChildStopped && e.Reason == "error" {
@@ -73,11 +73,10 @@ func TestCrashLoopAcrossLeaderKills(t *testing.T) {
 // The same with a command that crashes continuously. Only reported crashes count, because a crash
 // whose report is lost with its node is a node failure.
 func TestCrashLoopWhileLeaderIsKilled(t *testing.T) {
-	needsProcesses(t)
-	t.Parallel()
+	machine.SkipUnlessTiming(t)
 	s, ctx := stage(t, "off", false)
 	expect.NoError(t, s.StartSupervisor(ctx, loop.Supervisor, &limit, s.Spec(loop.Child, "-exit-after", "300ms")))
-	await(t, ctx, "a crash", func() error {
+	waitFor(t, ctx, "a crash", func() error {
 		if n := count(s.Events(), history.ChildStopped); n == 0 {
 			return fmt.Errorf("none")
 		}
@@ -97,7 +96,7 @@ func TestCrashLoopWhileLeaderIsKilled(t *testing.T) {
 // that reason.
 func stopped(t *testing.T, ctx context.Context, s *rounds.Stage) {
 	t.Helper()
-	await(t, ctx, "the supervisor to stop", func() error {
+	waitFor(t, ctx, "the supervisor to stop", func() error {
 		sup, err := s.Client.Supervisor(ctx, loop.Supervisor)
 		if err != nil || sup.Status != "stopped" {
 			return fmt.Errorf("supervisor is %+v: %w", sup, err)
@@ -139,7 +138,7 @@ func count(events []history.Event, kind string) (n int) {
 	return n
 }
 
-func await(t *testing.T, ctx context.Context, what string, ok func() error) {
+func waitFor(t *testing.T, ctx context.Context, what string, ok func() error) {
 	t.Helper()
 	expect.NoError(t, cluster.Until(ctx, what, func(context.Context) error { return ok() }))
 }
@@ -147,8 +146,7 @@ func await(t *testing.T, ctx context.Context, what string, ok func() error) {
 // Without a quorum, writes fail promptly and children stop when their leases expire. Both resume
 // when the quorum returns.
 func TestNoQuorum(t *testing.T) {
-	needsProcesses(t)
-	t.Parallel()
+	machine.SkipUnlessTiming(t)
 	for _, c := range []struct {
 		name    string
 		proxied bool
@@ -177,7 +175,7 @@ func TestNoQuorum(t *testing.T) {
 			for _, n := range minority {
 				refusesWrites(t, ctx, s, n)
 			}
-			await(t, ctx, "the children of the minority to stop", func() error { return nothingRuns(s) })
+			waitFor(t, ctx, "the children of the minority to stop", func() error { return nothingRuns(s) })
 			checkLeases(t, s, at, cutOff, minority)
 			if c.proxied {
 				for _, n := range minority {
@@ -200,14 +198,14 @@ func TestNoQuorum(t *testing.T) {
 func refusesWrites(t *testing.T, ctx context.Context, s *rounds.Stage, node string) {
 	t.Helper()
 	const timeout = time.Second
-	await(t, ctx, node+" to have no leader", func() error { // before that a write may still be accepted, and have its effect later
+	waitFor(t, ctx, node+" to have no leader", func() error { // before that a write may still be accepted, and have its effect later
 		st, err := s.Cluster.Node(node).Status(ctx)
 		if err == nil && st.Leader != "" {
 			err = fmt.Errorf("its leader is %s", st.Leader)
 		}
 		return err
 	})
-	await(t, ctx, node+" to refuse a write", func() error {
+	waitFor(t, ctx, node+" to refuse a write", func() error {
 		spec, err := json.Marshal(s.Spec("never"))
 		expect.NoError(t, err)
 		began := time.Now()
@@ -268,13 +266,12 @@ func checkLeases(t *testing.T, s *rounds.Stage, at, cutOff history.Instant, node
 
 // A command that daemonizes still dies with its lease and with its node.
 func TestDetachedCommandsDieWithTheirLeaseAndTheirNode(t *testing.T) {
-	needsProcesses(t)
-	t.Parallel()
+	machine.SkipUnlessTiming(t)
 	s, ctx := stage(t, "off", false)
 	child := history.Key{Supervisor: "detached", Child: "d"}
 	expect.NoError(t, s.StartSupervisor(ctx, child.Supervisor, nil, s.Spec(child.Child, "-detach", "-ignore-term")))
 	both := func() (lives []history.Life) {
-		await(t, ctx, "the command and its grandchild", func() error {
+		waitFor(t, ctx, "the command and its grandchild", func() error {
 			all, err := s.Journals.Lives()
 			expect.NoError(t, err)
 			lives = slices.DeleteFunc(all, func(l history.Life) bool { return history.Now().Sub(l.Last()) > 100*time.Millisecond })
@@ -287,7 +284,7 @@ func TestDetachedCommandsDieWithTheirLeaseAndTheirNode(t *testing.T) {
 	}
 	gone := func(lives []history.Life) (last history.Instant) {
 		t.Helper()
-		await(t, ctx, "both to exit", func() error {
+		waitFor(t, ctx, "both to exit", func() error {
 			all, err := s.Journals.Lives()
 			expect.NoError(t, err)
 			for _, l := range all {
@@ -328,8 +325,7 @@ func TestDetachedCommandsDieWithTheirLeaseAndTheirNode(t *testing.T) {
 // Many clients start, restart, terminate and read a few children through all nodes, while leaders
 // are partitioned, paused and killed. The responses must be linearizable.
 func TestAPIIsLinearizable(t *testing.T) {
-	needsProcesses(t)
-	t.Parallel()
+	machine.SkipUnlessTiming(t)
 	s, ctx := stage(t, "off", true)
 	expect.NoError(t, s.StartSupervisor(ctx, rounds.Registers, &history.Limit{Max: 1000, Within: time.Minute}))
 	stop, called := make(chan struct{}), make(chan struct{})

@@ -1,13 +1,12 @@
 // Package machine coordinates test packages that run concurrently. Cluster tests mostly wait and
-// get extra parallelism, CPU-bound tests run at low priority, and benchmarks and tests that starve
-// others get exclusive use of the machine. It also allocates listen addresses.
+// get extra parallelism, and benchmarks and tests that starve others get exclusive use of the machine.
+// It also selects the tests of each tier, and allocates listen addresses.
 package machine
 
 import (
 	"flag"
 	"fmt"
 	"os"
-	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -16,12 +15,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Parallel is the default number of parallel tests per package. It drops to two on a busy machine.
-var Parallel = 8
+// Lease is the lease_ttl of clusters that run in real time, except in the stage "timing". It outlasts the
+// delays of a busy machine. It is fixed, because the load at the start of a test does not predict a later burst.
+const Lease = 10 * time.Second
 
-// busy is the Load that indicates other work on the machine. The tests alone cause about half of
-// it.
-const busy = 10
+// Parallel is the default number of parallel tests per package. It drops to two under gVisor.
+var Parallel = 8
 
 // Alone acquires exclusive use of the machine until the returned function is called or the process
 // exits.
@@ -39,7 +38,7 @@ func setParallel() {
 	given := false
 	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })
 	if !given {
-		if overloaded() {
+		if load, _ := os.ReadFile("/proc/loadavg"); isGVisor(string(load)) {
 			Parallel = 2
 		}
 		_ = flag.Set("test.parallel", strconv.Itoa(Parallel))
@@ -70,51 +69,9 @@ func RunAlone(m *testing.M) (code int) {
 	return m.Run()
 }
 
-// StepBack lowers this process's CPU priority, unless the machine is so busy that it would starve.
-func StepBack() {
-	if overloaded() {
-		return
-	}
-	threads, err := os.ReadDir("/proc/self/task")
-	if err != nil {
-		return // not Linux; tests still pass at normal priority
-	}
-	for _, thread := range threads { // new threads inherit the priority
-		if id, err := strconv.Atoi(thread.Name()); err == nil {
-			_ = unix.Setpriority(unix.PRIO_PROCESS, id, 19)
-		}
-	}
-}
-
-// Load returns the runnable processes per CPU: the larger of the one-minute average and the current
-// value, and at least 1.
-func Load() int { return max(1, load(loadAverage())/runtime.NumCPU()) }
-
-// loadAverage returns the text of /proc/loadavg, or "". gVisor reports no processes at all. It counts as
-// busy, because its forks and system calls are many times slower than those of Linux.
-func loadAverage() string {
-	text, _ := os.ReadFile("/proc/loadavg")
-	if strings.Contains(string(text), " 0/0 ") {
-		return strconv.Itoa(busy * runtime.NumCPU())
-	}
-	return string(text)
-}
-
-// overloaded reports whether the machine has been busy for a while. It ignores the current value,
-// which spikes whenever another test package starts its clusters.
-func overloaded() bool {
-	minute, _, _ := strings.Cut(loadAverage(), " ")
-	return load(minute)/runtime.NumCPU() >= busy
-}
-
-// Stretch scales d by up to ten when the Load exceeds four. Use it for leases that must not expire.
-func Stretch(d time.Duration) time.Duration { return d * time.Duration(min(max(4, Load()), 40)) / 4 }
-
-func load(avg string) int {
-	var minute, five, fifteen, running float64
-	_, _ = fmt.Sscanf(avg, "%f %f %f %f/", &minute, &five, &fifteen, &running)
-	return int(max(minute, running))
-}
+// isGVisor recognizes gVisor by the text of /proc/loadavg, in which it reports no processes at all. Its forks
+// and system calls are many times slower than those of Linux.
+func isGVisor(loadAverage string) bool { return strings.Contains(loadAverage, " 0/0 ") }
 
 // hold locks the temporary directory itself, which every user can open. A lock file would belong to
 // its first user, and that user's umask or fs.protected_regular would keep all others out.

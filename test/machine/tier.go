@@ -7,6 +7,7 @@ import (
 	"os"
 	"strconv"
 	"testing"
+	"time"
 )
 
 // SkipUnlessIntegration skips a slow test that shares its file with quick ones. A file with only slow
@@ -35,6 +36,24 @@ func SkipUnlessRelease(t testing.TB) {
 	if !Release {
 		t.Skip("runs before a release; run it with -tags integration,release")
 	}
+}
+
+// SkipUnlessTiming skips a test that judges speed in real time, or has a short lease. Such a test needs an
+// idle machine, and runs before a release.
+func SkipUnlessTiming(t testing.TB) {
+	t.Helper()
+	if !Timing {
+		t.Skip("needs an idle machine; run it with -tags integration,timing")
+	}
+}
+
+// Bound chooses a time bound or a lease for a test that runs in both tiers. The stage "timing" gets the tight
+// value, which needs an idle machine. All other runs get the generous one.
+func Bound(tight, generous time.Duration) time.Duration {
+	if Timing {
+		return tight
+	}
+	return generous
 }
 
 // FirstSeed returns the seed at which a random search begins: SUPNODE_TEST_SEED, or 1 if that is not

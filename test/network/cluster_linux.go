@@ -44,7 +44,8 @@ type testbed struct {
 	dir   string
 	ttl   time.Duration
 	nodes *cluster.Cluster
-	lost  string // the node whose children are expected to stop
+	lost  string                  // the node whose children are expected to stop
+	abort context.CancelCauseFunc // ends the scenario when a node exits by itself
 }
 
 func (t *testbed) start(ctx context.Context, binary string) (err error) {
@@ -52,7 +53,8 @@ func (t *testbed) start(ctx context.Context, binary string) (err error) {
 		return fmt.Errorf("create certificates: %w: %s", err, out)
 	}
 	t.nodes, err = cluster.New(cluster.Config{Binary: binary, Dir: t.dir, Nodes: len(names), Allow: []string{"/bin/sh"},
-		Timing: history.Timing{H: 500 * time.Millisecond, TTL: t.ttl}, FastFailover: "loopback"})
+		Timing: history.Timing{H: 500 * time.Millisecond, TTL: t.ttl}, FastFailover: "loopback",
+		OnExit: func(exit *cluster.ExitError) { t.abort(exit) }})
 	if err != nil {
 		return err
 	}

@@ -19,6 +19,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestScenarios(t *testing.T) {
+	machine.SkipUnlessTiming(t)
 	probe, err := newNetwork(1)
 	if err != nil {
 		t.Skip(err)
@@ -47,6 +48,7 @@ func TestScenarios(t *testing.T) {
 }
 
 func TestNetworkDelaysAndDropsPackets(t *testing.T) {
+	machine.SkipUnlessTiming(t)
 	n, err := newNetwork(2)
 	if err != nil {
 		t.Skip(err)

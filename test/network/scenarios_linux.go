@@ -148,7 +148,9 @@ type result struct {
 func (s scenario) run(ctx context.Context, binary string) (r result, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 90*time.Second)
 	defer cancel()
-	t := &testbed{ttl: s.ttl}
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	t := &testbed{ttl: s.ttl, abort: abort}
 	if t.network, err = newNetwork(len(names)); err != nil {
 		return r, err
 	}
@@ -156,6 +158,9 @@ func (s scenario) run(ctx context.Context, binary string) (r result, err error) 
 		_, r.killed = t.count()
 		r.advice = t.advice()
 		t.stop()
+		if exit, ok := errors.AsType[*cluster.ExitError](context.Cause(ctx)); ok {
+			err = exit
+		}
 		if err == nil && r.killed > 0 {
 			err = fmt.Errorf("%d children were killed on healthy nodes", r.killed)
 		}

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -20,17 +21,22 @@ import (
 
 // Process is a program that was started.
 type Process struct {
-	t    *testing.T
+	t    testing.TB
 	cmd  *exec.Cmd
 	log  string        // a file, so that surviving descendants cannot block Wait
 	done chan struct{} // closed when it has exited
+
+	abort     func(error)
+	mustStay  atomic.Bool // see MustKeepRunning
+	expectEnd atomic.Bool // see ExpectExit
+	exited    atomic.Bool // set before done is closed
 }
 
 // Start starts cmd, by default in its own process group so that signals to the test do not reach
 // it.
-func Start(t *testing.T, cmd *exec.Cmd) *Process {
+func Start(t testing.TB, cmd *exec.Cmd) *Process {
 	t.Helper()
-	p := &Process{t: t, cmd: cmd, log: filepath.Join(t.TempDir(), "output"), done: make(chan struct{})}
+	p := &Process{t: t, cmd: cmd, log: filepath.Join(t.TempDir(), "output"), done: make(chan struct{}), abort: await.Abortable(t)}
 	out, err := os.Create(p.log)
 	if err != nil {
 		t.Fatal(err)
@@ -46,9 +52,33 @@ func Start(t *testing.T, cmd *exec.Cmd) *Process {
 	go func() {
 		defer close(p.done)
 		_ = cmd.Wait() // the status is in ProcessState
+		p.exited.Store(true)
+		p.reportExit()
 	}()
 	t.Cleanup(p.Kill)
 	return p
+}
+
+// MustKeepRunning makes the process abort the test if it exits before the test has sent it SIGINT, SIGTERM
+// or SIGKILL, or has called ExpectExit.
+func (p *Process) MustKeepRunning() {
+	p.mustStay.Store(true)
+	p.reportExit()
+}
+
+// ExpectExit allows the process to exit by itself. Call it before the action that causes the exit.
+func (p *Process) ExpectExit() { p.expectEnd.Store(true) }
+
+// reportExit aborts the test if the process has exited although it must keep running.
+func (p *Process) reportExit() {
+	if !p.exited.Load() || !p.mustStay.Load() || p.expectEnd.Load() {
+		return
+	}
+	const shownLines = 20
+	output, err := os.ReadFile(p.log)
+	lines := strings.Split(strings.TrimSpace(string(output)), "\n")
+	last := strings.Join(lines[max(0, len(lines)-shownLines):], "\n")
+	p.abort(errors.Join(fmt.Errorf("%s exited by itself (%s). Its output ends with:\n%s", p.cmd, p.cmd.ProcessState, last), err))
 }
 
 // PID returns the process ID.
@@ -67,6 +97,9 @@ func (p *Process) Said() string {
 // Signal sends a signal to the process.
 func (p *Process) Signal(s os.Signal) {
 	p.t.Helper()
+	if s == syscall.SIGINT || s == syscall.SIGTERM || s == syscall.SIGKILL {
+		p.ExpectExit()
+	}
 	if err := p.cmd.Process.Signal(s); err != nil {
 		p.t.Fatal(err)
 	}
@@ -74,6 +107,7 @@ func (p *Process) Signal(s os.Signal) {
 
 // Kill kills the process and waits for it to exit.
 func (p *Process) Kill() {
+	p.ExpectExit()
 	_ = p.cmd.Process.Kill() // fails harmlessly if it has exited
 	<-p.done
 }
@@ -137,9 +171,10 @@ func (p *Process) Says(words string) {
 	})
 }
 
-// Ready waits until the node reports ready at its admin address.
+// Ready waits until the node reports ready at its admin address. The node must then keep running.
 func (p *Process) Ready(admin string) {
 	p.t.Helper()
+	p.MustKeepRunning()
 	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 	p.Await("readiness", func() error {
 		res, err := client.Get("http://" + admin + "/readyz")

@@ -63,6 +63,9 @@ func (b *bombers) costsOneNode(bomb map[string]any, why string, others int) {
 		steady.Children = append(steady.Children, sup.ChildSpec{ID: sup.ChildID(fmt.Sprint("s", i)), Behavior: "steady"})
 	}
 	b.start(steady)
+	for _, name := range b.Names() { // any one of them
+		b.Node(name).ExpectExit()
+	}
 	b.start(sup.Spec{Name: "bombs", Selector: sup.RoundRobin, Children: []sup.ChildSpec{{ID: "b", Behavior: "bomb", Args: sup.Args(bomb)}}})
 	await.Nil(t, "only the bomb to be pending", func() error {
 		var child sup.ChildInfo
@@ -102,6 +105,7 @@ func TestFatalExitReportsCause(t *testing.T) {
 	t.Parallel()
 	b := startBombers(t)
 	b.start(sup.Spec{Name: "deaf", Selector: sup.OnNode("n3"), Children: []sup.ChildSpec{{ID: "d", Behavior: "bomb", Args: sup.Args(map[string]any{"deaf": true})}}})
+	b.Node("n3").ExpectExit()
 	b.Kill("n1", "n2")
 	if status, err := b.Node("n3").Wait(b.Ctx); status != 70 {
 		t.Errorf("status %d, error %v", status, err)

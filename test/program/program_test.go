@@ -103,6 +103,10 @@ func TestCustomProgramIsFullSupnode(t *testing.T) {
 		return nil
 	})
 	p.Says(": greeter\n")
+	p.MustKeepRunning()
+	if err := ask(path, addr, nil, "cluster", "set", "lease_ttl="+machine.Lease.String()); err != nil {
+		t.Fatal(err)
+	}
 	if ask(path, addr, nil, "sup", "show", "demo") == nil {
 		t.Error("dev started the demo in an application")
 	}
@@ -160,7 +164,7 @@ func TestBesideRunsWithNode(t *testing.T) {
 	base, dir := machine.Base(1), t.TempDir()
 	notes, config := filepath.Join(dir, "notes"), filepath.Join(dir, "n1.yaml")
 	addr := fmt.Sprintf("http://127.0.0.1:%d", base+1001)
-	text := fmt.Sprintf("node: {name: n1, data_dir: ./n1}\ncluster:\n  servers: [{name: n1, addr: \"127.0.0.1:%d\"}]\n"+
+	text := fmt.Sprintf("node: {name: n1, data_dir: ./n1}\ncluster:\n  lease_ttl: 10s\n  servers: [{name: n1, addr: \"127.0.0.1:%d\"}]\n"+
 		"rpc: {listen: \"127.0.0.1:%[1]d\"}\nadmin: {listen: \"127.0.0.1:%d\"}\n", base+1, base+1001)
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		t.Fatal(err)

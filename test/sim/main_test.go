@@ -15,6 +15,5 @@ func TestMain(m *testing.M) {
 	if flag.Parse(); *oneSeed != 0 {
 		os.Exit(m.Run())
 	}
-	machine.StepBack()
 	os.Exit(machine.Run(m))
 }

@@ -49,6 +49,7 @@ func start(t *testing.T) *stack {
 		if dir, ok := strings.CutPrefix(lines.Text(), "  cd "); ok {
 			s.dir = dir
 			t.Cleanup(s.diagnose)
+			s.supnode("cluster set lease_ttl=" + machine.Lease.String())
 			return s
 		}
 	}

@@ -22,6 +22,7 @@ const (
 )
 
 func TestPlannedChangesFailNoRequest(t *testing.T) {
+	machine.SkipUnlessRelease(t) // TestRouteLosesNoRequestInPlannedChanges runs for every change
 	s := start(t)
 	before := s.incarnations()
 

@@ -18,13 +18,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// late is how long commands may outlive a deadline: δ = TTL/12 with the default 3 s lease.
-const late = 250 * time.Millisecond
+// late is how long commands may outlive a deadline: δ = TTL/12 with the default 3 s lease. Only an idle machine
+// keeps that bound. A busy one must still kill them well before the runner would replace the guardian.
+const (
+	late         = 250 * time.Millisecond
+	lateWhenBusy = 3 * time.Second
+)
 
 func TestA3EverythingDiesAtDeadline(t *testing.T) {
 	if ranInSubprocess(t) {
 		return
 	}
+	allowed := machine.Bound(late, lateWhenBusy)
 	r := newRig(t)
 	var spawns []agent.Spawn
 	for range 100 {
@@ -42,7 +47,7 @@ func TestA3EverythingDiesAtDeadline(t *testing.T) {
 	for _, f := range []string{file, bareFile} {
 		_, last, _ := ticks(f)
 		t.Logf("a daemon's last tick: %v after the deadline", time.Duration(last-deadline))
-		if last > deadline+int64(late) {
+		if last > deadline+int64(allowed) {
 			t.Errorf("a daemon ticks %v after the deadline", time.Duration(last-deadline))
 		}
 	}
@@ -115,7 +120,7 @@ func TestRenewalsKeepCommandsAlive(t *testing.T) {
 	p, file := ticker(r.dir, "tick")
 	s := r.start(p)
 	waitTicks(t, file)
-	term := machine.Stretch(400 * time.Millisecond)
+	const term = 2 * time.Second
 	end := boottime.Now() + 5*int64(term)/2
 	await.True(t, "many renewals", func() bool {
 		r.lease(term)
@@ -215,12 +220,13 @@ func TestA6CommandsDieAtDeadlineOfStoppedSupnode(t *testing.T) {
 	if ranInSubprocess(t) {
 		return
 	}
+	allowed := machine.Bound(late, lateWhenBusy)
 	dir := t.TempDir()
 	one, file := ticker(dir, "tick")
 	daemon, daemonFile := ticker(dir, "daemon")
 	bare, bareFile := ticker(dir, "daemon", "BARE")
 	files := []string{file, daemonFile, bareFile}
-	ttl := machine.Stretch(time.Second)
+	const ttl = 4 * time.Second
 	l := startNodeProcess(t, nodeConfig{Dir: dir, TTL: ttl, Fence: 8 * time.Second, Renew: 50 * time.Millisecond, Programs: []Program{one, daemon, bare}})
 	var pids []int
 	for _, f := range files {
@@ -232,7 +238,7 @@ func TestA6CommandsDieAtDeadlineOfStoppedSupnode(t *testing.T) {
 	for _, f := range files {
 		_, last, _ := ticks(f)
 		t.Logf("last tick %v after the deadline", time.Duration(last-deadline))
-		if last > deadline+int64(late) || last < deadline-int64(ttl/2) {
+		if last > deadline+int64(allowed) || last < deadline-int64(ttl/2) {
 			t.Errorf("last tick %v after the deadline", time.Duration(last-deadline))
 		}
 	}

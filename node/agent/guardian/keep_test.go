@@ -13,7 +13,6 @@ import (
 	"github.com/supnode/supnode/node/agent"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
-	"github.com/supnode/supnode/test/machine"
 )
 
 func (r *rig) startKeep(p Program) agent.Spawn {
@@ -35,7 +34,7 @@ func TestFenceSparesOnlyKeepCommands(t *testing.T) {
 	stop, keep := r.start(stopProgram), r.startKeep(keepProgram)
 	keepPID, stopPID := waitTicks(t, keepFile), waitTicks(t, stopFile)
 
-	r.fence = min(r.fence, machine.Stretch(2*time.Second))
+	r.fence = min(r.fence, 5*time.Second)
 	deadline := r.lease(time.Millisecond)
 	if r.waitEnd(stop); alive(stopPID) {
 		t.Error("the daemon of a stop command survived the fence")

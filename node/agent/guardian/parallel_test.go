@@ -22,9 +22,9 @@ const envSubprocess = "SUPNODE_TEST_SUBPROCESS"
 // process before that. Each parallel test's guardian gets as much CPU time as all tests together.
 func startAllowance() time.Duration {
 	if !machine.Integration {
-		return machine.Stretch(time.Second)
+		return 2 * time.Second
 	}
-	return machine.Stretch(4 * time.Second)
+	return 8 * time.Second
 }
 
 // ranInParallel is like ranInSubprocess for a quick test, which the default tier runs in this process.

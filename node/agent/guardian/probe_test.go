@@ -80,7 +80,7 @@ func TestHungCommandIsCrash(t *testing.T) {
 		lines, _ := os.ReadFile(ran)
 		return heard.Load() + int64(len(lines))
 	}
-	timeout := machine.Stretch(500 * time.Millisecond)
+	const timeout = 2 * time.Second // a busy machine must answer within it
 	quick := func(l *sup.Liveness) *sup.Liveness {
 		l.Timeout = sup.Of(timeout)
 		return l

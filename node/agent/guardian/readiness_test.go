@@ -87,7 +87,7 @@ func TestExitBeforeReady(t *testing.T) {
 		return
 	}
 	r := newRig(t)
-	later, short := until(sup.Ready{After: 3600e9}), machine.Stretch(time.Second)
+	later, short := until(sup.Ready{After: 3600e9}), startAllowance()
 	slow := "was not ready within " + short.String()
 	cases := map[string]struct {
 		script string
@@ -156,7 +156,7 @@ func TestReadinessIgnoresPriorListeners(t *testing.T) {
 	for _, ready := range []sup.Ready{{TCP: taken}, {HTTP: foreign.URL}} {
 		r.index++
 		s := spawnOf(r.session, "c", r.index, Program{Command: "/bin/sleep", Args: []string{"1000"}, Ready: until(ready)})
-		s.InitTimeout = int64(machine.Stretch(time.Second))
+		s.InitTimeout = int64(startAllowance())
 		r.Spawn(s)
 		want := fmt.Sprintf("%s is taken: process %d (", taken, os.Getpid())
 		if e := r.waitEnd(s); !e.InitFailed || !strings.Contains(e.Detail, want) || !strings.HasSuffix(e.Detail, "was listening before this command started") {
@@ -184,7 +184,7 @@ func TestReplacementWithoutReadiness(t *testing.T) {
 	if e := r.waitEnd(s); !e.InitFailed || e.Detail != "ended before it was ready: exit status 3: no config" || r.started(s) {
 		t.Errorf("got %+v, want a failed start", e)
 	}
-	for _, within := range []time.Duration{time.Minute, machine.Stretch(trialTime)} {
+	for _, within := range []time.Duration{time.Minute, trialTime} {
 		began, want := time.Now(), min(trialTime, within/2)
 		r.waitStarted(trial(Program{Command: "/bin/sleep", Args: []string{"1000"}}, within))
 		if took := time.Since(began); took < want {

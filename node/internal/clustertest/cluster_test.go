@@ -15,6 +15,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
 )
 
@@ -39,10 +40,8 @@ func newCluster(t *testing.T, servers, agents int, change func(*node.Config)) *c
 	for i, addr := range addrs[:servers] {
 		list = append(list, node.Server{Name: sup.NodeName(fmt.Sprintf("n%d", i+1)), Addr: addr})
 	}
-	ttl := machine.Stretch(3 * time.Second)
 	c.Cluster = supnodetest.New(t, servers, supnodetest.Agents(agents), supnodetest.Config(func(cfg *node.Config) {
 		if !bubble.Inside() {
-			cfg.LeaseTTL = ttl
 			cfg.Servers, cfg.RPC = list, node.RPCConfig{Listen: addrs[len(c.configs)]}
 			cfg.Exec = node.ExecConfig{Enabled: true, Allow: []string{"/bin/*", "/usr/**"}}
 		}
@@ -154,4 +153,27 @@ func labelled(t *testing.T, n *node.Node, name, label string) float64 {
 	}
 	t.Fatalf("there is no metric %s", name)
 	return 0
+}
+
+func TestNodeThatExitsAbortsItsTest(t *testing.T) {
+	t.Parallel()
+	expect.Failure(t, func(t testing.TB) {
+		var exit func(string)
+		c := supnodetest.Start(t, 1, supnodetest.Config(func(cfg *node.Config) { exit = cfg.Exit }))
+		exit("an actor did not stop")
+		c.Wait("a second leader", func() bool { return false })
+	}, "n1 tried to exit the process: an actor did not stop", "registered: node=n1", "a node failed while waiting")
+}
+
+func TestNodeThatShutsDownAbortsItsTest(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
+	t.Parallel()
+	expect.Failure(t, func(t testing.TB) {
+		c := supnodetest.Start(t, 3, supnodetest.Agents(1))
+		_, err := c.Node("n1").AddServer(t.Context(), "a1")
+		expect.NoError(t, err)
+		c.Kill("a1")
+		c.Change("a1", func(cfg *node.Config) { cfg.DataDir += "-wiped" })
+		c.Join("a1")
+	}, "a1 shut down by itself", "servers remove a1", "Its log ends with")
 }

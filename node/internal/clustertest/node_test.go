@@ -18,6 +18,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/reload"
+	"github.com/supnode/supnode/internal/testcluster"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/rpc"
@@ -36,6 +37,7 @@ func TestMain(m *testing.M) {
 	}
 	machine.KeepTempDirsInMemory() // a stalled disk changes the leader, and can end a lease
 	machine.Share()
+	testcluster.Strict{Lease: machine.Lease, Abortable: await.Abortable}.Enforce()
 	goleak.VerifyTestMain(m)
 }
 

@@ -93,6 +93,8 @@ install -D -m 644 /dev/stdin /usr/lib/systemd/system/supnode.service.d/test.conf
 [Service]
 Environment=SSL_CERT_FILE=/mnt/tls/ca.pem
 ExecStartPre=+/bin/sed -i -e '/lease_ttl/d; s,https://acme.*directory,https://10.0.0.100:14000/dir,' -e '/^cluster:/a\\\\  lease_ttl: $LEASE_TTL' /etc/supnode/supnode.yaml
+# systemd would restart a node that has crashed. This shows its log to no_node_crashed.
+ExecStopPost=-+/bin/sh -c 'journalctl -u supnode -o cat > /mnt/stopped-${1##*/}.log'
 END
 exec env -i container=test /usr/lib/systemd/systemd --unit=login.service
 BOOT

@@ -27,6 +27,7 @@ node: {name: $1, data_dir: /var/lib/supnode}
 cluster:
   servers: [{name: n1, addr: "10.0.$3.1:7101"}, {name: n2, addr: "10.0.$3.2:7101"}, {name: n3, addr: "10.0.$3.3:7101"}]
   fast_failover: refused
+  lease_ttl: 9s # the manual raises it to 10s
 rpc: {listen: "10.0.$3.$2:7101", tls: {ca: cluster/ca.pem, cert: cluster/$1.pem, key: cluster/$1-key.pem}}
 admin: {listen: "127.0.0.1:810$2"}
 exec: {enabled: true, allow: [/bin/*, /usr/**]}

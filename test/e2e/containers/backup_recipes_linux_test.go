@@ -5,6 +5,8 @@ package containers
 import (
 	"os"
 	"testing"
+
+	"github.com/supnode/supnode/test/machine"
 )
 
 // mariadbEntrypoint follows the official image: it begins as root, gives root a password, and creates the user of
@@ -54,6 +56,7 @@ children:
 `
 
 func TestBackupRecipesRestoreTheirRows(t *testing.T) {
+	machine.SkipUnlessRelease(t) // TestDatabasesSurviveLossOfTheirHost restores these databases for every change
 	s := enter(t)
 	if s == nil {
 		return

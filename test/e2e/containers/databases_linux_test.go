@@ -132,8 +132,7 @@ func TestDatabasesSurviveOutageAndStop(t *testing.T) {
 	if s == nil {
 		return
 	}
-	ttl := machine.Stretch(3 * time.Second)
-	h, all := startDatabases(s, harness.Config{Timing: harness.Lease(ttl/10, ttl)})
+	h, all := startDatabases(s, harness.Config{Timing: harness.Lease(time.Second, machine.Lease)})
 	check := func(when string) {
 		t.Helper()
 		for _, d := range all {

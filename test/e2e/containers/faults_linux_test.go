@@ -44,8 +44,7 @@ func TestContainersNeverOverlap(t *testing.T) {
 		return
 	}
 	s.Push("v1", "shop/web:stable", "")
-	ttl := machine.Stretch(3 * time.Second)
-	h := &hosts{s.StartHosts(harness.Config{Timing: harness.Lease(ttl/10, ttl)})}
+	h := &hosts{s.StartHosts(harness.Config{Timing: harness.Lease(time.Second, machine.Lease)})}
 	s.Write("shop.yaml", fmt.Sprintf(replicated, "", s.Path("volumes/trace")))
 	h.Run("supnode apply --watch 0 shop.yaml")
 	await.Nil(t, "every node to have the image", func() error { // a node may have been down during the apply

@@ -35,6 +35,7 @@ func TestImagesLeaveTheReserveOfTheDisk(t *testing.T) {
 }
 
 func TestUnusedImagesMakeRoomForADeploy(t *testing.T) {
+	machine.SkipUnlessRelease(t) // TestEngineResolvesAndCollectsImages removes images for every change
 	s := enter(t)
 	if s == nil {
 		return

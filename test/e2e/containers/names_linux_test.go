@@ -9,6 +9,7 @@ import (
 
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/harness"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // inside runs a script in the file system and the network of a container.
@@ -179,6 +180,7 @@ echo "$1 $n" >> /trace/failed
 `
 
 func TestPooledConnectionsSurviveAnUpgrade(t *testing.T) {
+	machine.SkipUnlessRelease(t) // TestPrivateContainerStartsAcrossARestartInPlace runs for every change
 	s := enter(t)
 	if s == nil {
 		return

@@ -7,10 +7,12 @@ import (
 
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/harness"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // The container web runs on n3, and its sibling on n2. The test itself is at 10.99.0.254.
 func TestNetworkLooksLikeThatOfDocker(t *testing.T) {
+	machine.SkipUnlessRelease(t) // TestPrivateContainersReachOnlyTheirSiblings runs for every change
 	s := enter(t)
 	if s == nil {
 		return

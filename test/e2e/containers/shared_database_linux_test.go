@@ -7,9 +7,11 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/test/harness"
+	"github.com/supnode/supnode/test/machine"
 )
 
 func TestAppsShareADatabaseAtTheBridge(t *testing.T) {
+	machine.SkipUnlessRelease(t) // TestPublishedClientsAreNotLocal publishes a container for every change
 	s := enter(t)
 	if s == nil {
 		return

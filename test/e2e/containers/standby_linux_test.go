@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/supnode/supnode/test/machine"
 )
 
 // postgresEntrypoint follows the conventions of the official image.
@@ -44,6 +46,7 @@ CMD ["postgres"]
 }
 
 func TestStandbyTakesOverFromLostPrimary(t *testing.T) {
+	machine.SkipUnlessRelease(t) // TestDatabasesSurviveOutageAndStop runs databases for every change
 	s := enter(t)
 	if s == nil {
 		return

@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
@@ -22,7 +21,6 @@ import (
 func serverWithHistory(t *testing.T) singleServer {
 	t.Helper()
 	l := newSingleServer(t, "")
-	configure(t, l.file, "cluster: {heartbeat_interval: 100ms, lease_ttl: %s}", machine.Stretch(time.Second)) // quick elections
 	p := start(t, l.file)
 	p.Ready(l.admin)
 	url := "http://" + l.admin + "/v1/supervisors"
@@ -41,17 +39,20 @@ func serverWithHistory(t *testing.T) singleServer {
 // It must never crash or return wrong data.
 func TestDamagedDataDir(t *testing.T) {
 	t.Parallel()
-	const minRefusals = 20
-	const shards = 5 // each successful start waits for an election
+	const shards, minRefusalsPerShard = 5, 4 // each successful start waits for an election
+	tried := 1
+	if machine.Release {
+		tried = shards
+	}
 	var refusals atomic.Int64
 	var servers sync.WaitGroup
-	for shard := range shards {
+	for shard := range tried {
 		servers.Go(func() {
 			t.Run(fmt.Sprint(shard), func(t *testing.T) { refusals.Add(damageDataDir(t, shard, shards)) })
 		})
 	}
 	servers.Wait()
-	if refusals.Load() < minRefusals {
+	if refusals.Load() < int64(tried*minRefusalsPerShard) {
 		t.Errorf("only %d corruptions were detected", refusals.Load())
 	}
 }

@@ -103,6 +103,7 @@ func TestUnwritableDisk(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+			n3.ExpectExit()
 			mend := c.spoil(t, disk)
 			if what == "full" {
 				for i := range 200 { // until the log needs another page

@@ -33,8 +33,17 @@ func (w *testCluster) check(t *testing.T, err error) {
 	}
 }
 
-// expectExit waits for a node to exit on its own, and checks its output.
-func (w *testCluster) expectExit(t *testing.T, name string, words ...string) {
+// startToExit starts nodes that are going to exit on their own.
+func (w *testCluster) startToExit(t *testing.T, names ...string) {
+	t.Helper()
+	for _, name := range names {
+		w.Node(name).ExpectExit()
+		w.check(t, w.Node(name).Start())
+	}
+}
+
+// awaitExit waits for a node to exit on its own, and checks its output.
+func (w *testCluster) awaitExit(t *testing.T, name string, words ...string) {
 	t.Helper()
 	status, err := w.Node(name).Wait(within(t))
 	w.check(t, err)
@@ -135,8 +144,8 @@ func TestPermanentQuorumLoss(t *testing.T) {
 	if is, err := os.Stat(filepath.Join(data, "raft", "raft.db")); err != nil || machine.CanUseOtherUsers() && is.Sys().(*syscall.Stat_t).Uid != 1234 {
 		t.Errorf("%+v, %v", is, err)
 	}
-	w.check(t, w.Node("n1").Start())
-	w.expectExit(t, "n1", "n2 was declared lost but is reachable", "undo the recovery")
+	w.startToExit(t, "n1")
+	w.awaitExit(t, "n1", "n2 was declared lost but is reachable", "undo the recovery")
 	kept, err := filepath.Glob(filepath.Join(data, "raft-before-recovery-*"))
 	if err != nil || len(kept) != 1 || !strings.Contains(out, kept[0]) {
 		t.Fatalf("%v, %v; output:\n%s", kept, err, out)
@@ -153,15 +162,13 @@ func TestPermanentQuorumLoss(t *testing.T) {
 	w.has(t, "n1", "steady")
 
 	// The previous majority returns, and must not resume on its own.
+	w.startToExit(t, "n2", "n3")
 	for _, name := range []string{"n2", "n3"} {
-		w.check(t, w.Node(name).Start())
-	}
-	for _, name := range []string{"n2", "n3"} {
-		w.expectExit(t, name, "was recovered without it", "supnode servers replace "+name)
+		w.awaitExit(t, name, "was recovered without it", "supnode servers replace "+name)
 	}
 	w.killAll(t, "n1")
-	w.check(t, w.Node("n2").Start())
-	w.expectExit(t, "n2", "was recovered without it")
+	w.startToExit(t, "n2")
+	w.awaitExit(t, "n2", "was recovered without it")
 	w.check(t, w.Node("n1").Start())
 	w.rejoinEmpty(t, "n2", "n3")
 	w.has(t, "n3", "steady")
@@ -214,8 +221,8 @@ func TestBackupIsRestored(t *testing.T) {
 	wantOutput(t, out, "All changes made after the snapshot will be lost", "n2 and n3 must be stopped")
 	w.check(t, w.Node("n3").Start())
 	w.runs(t, "n3")
-	w.check(t, w.Node("n1").Start())
-	w.expectExit(t, "n1", "n3 was declared lost but is reachable", "supnode servers replace n1")
+	w.startToExit(t, "n1")
+	w.awaitExit(t, "n1", "n3 was declared lost but is reachable", "supnode servers replace n1")
 	w.killAll(t, "n3")
 	w.check(t, w.Node("n1").Start())
 	w.has(t, "n1", "steady")

@@ -51,7 +51,7 @@ func run(m *testing.M) (code int) {
 // supnode runs the binary to completion.
 func supnode(t *testing.T, args ...string) (status int, stdout, stderr string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), await.Timeout)
+	ctx, cancel := context.WithTimeout(await.Context(t), await.Timeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, args...)
 	var out, complaints bytes.Buffer
@@ -118,7 +118,7 @@ func newSingleServer(t *testing.T, more string) singleServer {
 
 func (l singleServer) write(t *testing.T, file, more string) {
 	t.Helper()
-	put(t, file, fmt.Sprintf("node: {name: n1, data_dir: %s}\ncluster: {servers: [{name: n1, addr: %q}]}\nadmin: {listen: %q}\nexec: {enabled: true, allow: [/**]}\n%s",
+	put(t, file, fmt.Sprintf("node: {name: n1, data_dir: %s}\ncluster: {lease_ttl: 10s, servers: [{name: n1, addr: %q}]}\nadmin: {listen: %q}\nexec: {enabled: true, allow: [/**]}\n%s",
 		l.data, l.rpc, l.admin, more))
 }
 

@@ -139,7 +139,7 @@ func TestSlowClients(t *testing.T) {
 			if a := ask(t, "GET", w.url("n1", "/v1/nodes"), ""); a.status != 200 {
 				t.Errorf("%d %s", a.status, a.body)
 			}
-			if took := time.Since(began); took > machine.Stretch(3*time.Second) {
+			if took := time.Since(began); took > machine.Bound(3*time.Second, 20*time.Second) {
 				t.Errorf("a request took %s", took)
 			}
 			time.Sleep(50 * time.Millisecond)

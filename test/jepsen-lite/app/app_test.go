@@ -24,7 +24,7 @@ func TestMain(m *testing.M) {
 
 // The steps are fixed instead of the time, so that a slow machine checks as much as a fast one.
 func TestAppUnderFaults(t *testing.T) {
-	machine.SkipUnlessRelease(t) // the tutorial in test/docs runs the same app for every change
+	machine.SkipUnlessTiming(t) // the tutorial in test/docs runs the same app for every change
 	if err := CheckMachine(); err != nil {
 		t.Skip(err)
 	}
@@ -45,6 +45,10 @@ func TestAppUnderFaults(t *testing.T) {
 		if v.Checked == 0 && v.Name != "alerts" { // that needs an outage of two minutes
 			t.Errorf("%s was not exercised", v.Name)
 		}
+	}
+	h.Busy, h.Stalls = nil, nil
+	if unexcused := judge.Check(h); !unexcused.OK() {
+		t.Errorf("the machine was busy, so these checks decided nothing; run the test again on an idle machine:\n%v", unexcused)
 	}
 }
 

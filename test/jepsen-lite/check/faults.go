@@ -53,7 +53,7 @@ func Faults(h *history.History) *Verdict {
 			if paused(h, a) {
 				v.ambiguous("%s exited unexpectedly after a pause (%s); a service manager would restart it", a.Node, a.Detail)
 			} else if r, ok := roundOf(h, a.At); ok && busy(h, r) {
-				v.ambiguous("%s exited unexpectedly (%s) on a busy machine %s", a.Node, a.Detail, load(r))
+				v.excused(Disruption, "%s exited unexpectedly (%s) on a busy machine %s", a.Node, a.Detail, load(r))
 			} else {
 				v.violated("%s exited unexpectedly: %s", a.Node, a.Detail)
 			}

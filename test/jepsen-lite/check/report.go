@@ -32,7 +32,17 @@ type Reason struct {
 	Count   int    `json:"count"`
 	Example string `json:"example"`
 	format  string
+	excuse  Excuse
 }
+
+// An Excuse is a kind of finding that is undecided on a busy machine, and a violation on an idle one.
+type Excuse int
+
+const (
+	notExcused Excuse = iota
+	Delay             // a time bound was missed
+	Disruption        // a child or a node stopped or started without a fault
+)
 
 // Finding is one violation.
 type Finding struct {
@@ -60,7 +70,11 @@ func (v *Verdict) violated(format string, args ...any) {
 }
 
 func (v *Verdict) ambiguous(format string, args ...any) {
-	v.undecided(Reason{1, fmt.Sprintf(format, args...), format})
+	v.excused(notExcused, format, args...)
+}
+
+func (v *Verdict) excused(kind Excuse, format string, args ...any) {
+	v.undecided(Reason{1, fmt.Sprintf(format, args...), format, kind})
 }
 
 func (v *Verdict) undecided(r Reason) {
@@ -162,4 +176,16 @@ func (r Report) Undecided() string {
 		}
 	}
 	return b.String()
+}
+
+// Excused describes the findings of the given kinds that are undecided only because the machine was busy.
+func (r Report) Excused(kinds ...Excuse) (examples []string) {
+	for _, v := range r {
+		for _, reason := range v.Reasons {
+			if slices.Contains(kinds, reason.excuse) {
+				examples = append(examples, fmt.Sprintf("%s (%d): %s", v.Invariant, reason.Count, reason.Example))
+			}
+		}
+	}
+	return examples
 }

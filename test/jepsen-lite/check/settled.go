@@ -103,7 +103,7 @@ func checkFailoverTime(v *Verdict, h *history.History, r history.Round, name str
 // late records a missed time bound.
 func late(v *Verdict, h *history.History, r history.Round, format string, args ...any) {
 	if busy(h, r) {
-		v.ambiguous(format+", on a busy machine %s", append(args, load(r))...)
+		v.excused(Delay, format+", on a busy machine %s", append(args, load(r))...)
 	} else {
 		v.violated(format, args...)
 	}
@@ -116,7 +116,7 @@ const overloadPressure = 0.9
 // enough to expire leases.
 func unstable(v *Verdict, h *history.History, r history.Round, format string, args ...any) {
 	if r.Stalled >= h.Timing.TTL/3 || r.Waited >= overloadPressure {
-		v.ambiguous(format+", on an overloaded machine %s", append(args, load(r))...)
+		v.excused(Disruption, format+", on an overloaded machine %s", append(args, load(r))...)
 	} else {
 		v.violated(format, args...)
 	}

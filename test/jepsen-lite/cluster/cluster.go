@@ -124,6 +124,7 @@ func (c *Cluster) Stop(ctx context.Context) error {
 func (c *Cluster) Close() error {
 	var unmounted error
 	for _, n := range c.nodes {
+		n.ExpectExit()     // it may notice the loss of its disk before it is killed
 		if n.disk != nil { // first, because a process that waits for a disk cannot be killed
 			unmounted, n.disk = errors.Join(unmounted, n.disk.Close()), nil
 		}

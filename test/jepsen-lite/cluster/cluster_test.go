@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -21,7 +22,7 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-var timing = history.Timing{H: 100 * time.Millisecond, TTL: machine.Stretch(time.Second)}
+var timing = history.Timing{H: time.Second, TTL: machine.Lease}
 
 func start(t *testing.T, proxied bool) (*Cluster, context.Context) {
 	t.Helper()
@@ -29,7 +30,7 @@ func start(t *testing.T, proxied bool) (*Cluster, context.Context) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	t.Cleanup(func() { goleak.VerifyNone(t) })
 	t.Cleanup(cancel)
 	c, err := New(Config{Binary: exe, Dir: t.TempDir(), Nodes: 3, Timing: timing, FastFailover: "off", Proxied: proxied,
@@ -151,6 +152,33 @@ func TestUnexpectedExitIsRecordedAndRestarted(t *testing.T) {
 		t.Error("revived", revived)
 	}
 	expect.NoError(t, c.Ready(ctx, "n2"))
+}
+
+func TestOnlyUnexpectedExitsAreReported(t *testing.T) {
+	c, ctx := start(t, false)
+	var exits []*ExitError
+	c.OnExit = func(exit *ExitError) { exits = append(exits, exit) }
+	killFromOutside := func(n *Node) {
+		pid, _ := n.PID()
+		expect.NoError(t, syscall.Kill(pid, syscall.SIGKILL))
+		_, err := n.Wait(ctx)
+		expect.NoError(t, err)
+	}
+	n := c.Node("n2")
+	expect.NoError(t, c.Node("n1").Kill())
+	n.ExpectExit()
+	killFromOutside(n)
+	if len(exits) > 0 {
+		t.Fatal("a requested or an expected exit was reported:", exits)
+	}
+	expect.NoError(t, n.Start())
+	killFromOutside(n)
+	expect.NoError(t, c.Node("n3").Pause())
+	killFromOutside(c.Node("n3"))
+	if len(exits) != 2 || exits[0].Paused || !exits[1].Paused {
+		t.Fatalf("got %+v, want the second exit of n2, and that of n3 after its pause", exits)
+	}
+	expect.Error(t, exits[0], "n2 exited by itself (signal: killed)", "---- started at")
 }
 
 func TestLeaderIsChosenByMajority(t *testing.T) {

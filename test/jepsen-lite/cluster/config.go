@@ -31,6 +31,7 @@ type Config struct {
 	ShutdownTimeout time.Duration // of a graceful leave; 0 = 5 s
 	LogLevel        string        // of the nodes; empty = info
 	Log             func(format string, args ...any)
+	OnExit          func(*ExitError) // called on another goroutine when a node exits by itself; see Node.ExpectExit
 }
 
 var file = template.Must(template.New("config").Parse(`node:

@@ -33,8 +33,9 @@ type Node struct {
 	disk     *machine.Disk // nil without Config.Disks
 	settings []string      // from Configure
 
-	mu      sync.Mutex // guards all below
-	process *process   // the latest; nil = never started
+	mu          sync.Mutex // guards all below
+	process     *process   // the latest; nil = never started
+	expectsExit bool       // see ExpectExit
 }
 
 type process struct {
@@ -42,6 +43,7 @@ type process struct {
 	pid     int
 	done    chan struct{} // closed when it has been waited for
 	ordered bool          // its exit was requested
+	paused  bool          // at any time
 	state   *os.ProcessState
 }
 
@@ -83,19 +85,50 @@ func (n *Node) Start() error {
 	p := &process{cmd: cmd, pid: cmd.Process.Pid, done: make(chan struct{})}
 	n.process = p
 	n.cluster.note(n.Name, history.Started, fmt.Sprintf("pid %d", p.pid))
-	n.cluster.waiters.Go(func() {
-		cmd.Wait()
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		p.state = cmd.ProcessState
-		what := history.Exited
-		if p.ordered {
-			what = history.Reaped
-		}
-		n.cluster.note(n.Name, what, p.state.String())
-		close(p.done)
-	})
+	n.cluster.waiters.Go(func() { n.reap(p) })
 	return nil
+}
+
+// reap waits for a process, and reports its exit if that was neither requested nor expected.
+func (n *Node) reap(p *process) {
+	p.cmd.Wait()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	defer close(p.done)
+	p.state = p.cmd.ProcessState
+	expected := n.expectsExit
+	n.expectsExit = false
+	if p.ordered {
+		n.cluster.note(n.Name, history.Reaped, p.state.String())
+		return
+	}
+	n.cluster.note(n.Name, history.Exited, p.state.String())
+	if !expected && n.cluster.OnExit != nil {
+		n.cluster.OnExit(&ExitError{Node: n.Name, State: p.state, Paused: p.paused, Log: n.Tail(exitLogLines)})
+	}
+}
+
+// ExpectExit keeps the next exit of the node from reaching Config.OnExit. Call it before the action that
+// causes the exit.
+func (n *Node) ExpectExit() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.expectsExit = true
+}
+
+// exitLogLines is how much of a node's log an ExitError holds.
+const exitLogLines = 20
+
+// ExitError reports that a node exited although the harness had sent it no signal to that end.
+type ExitError struct {
+	Node   string
+	State  *os.ProcessState
+	Paused bool   // the process had been paused, so it may have found that it could not fence in time
+	Log    string // the last lines
+}
+
+func (e *ExitError) Error() string {
+	return fmt.Sprintf("%s exited by itself (%s). Its log ends with:\n%s", e.Node, e.State, e.Log)
 }
 
 // PID returns the node's PID. ok is false if it is not running.
@@ -212,9 +245,8 @@ func (n *Node) signal(s syscall.Signal, what string, ends bool) (*process, error
 	if p == nil || !p.running() {
 		return nil, fmt.Errorf("%s of %s: %w", what, n.Name, ErrNotRunning)
 	}
-	if ends {
-		p.ordered = true
-	}
+	p.ordered = p.ordered || ends
+	p.paused = p.paused || s == syscall.SIGSTOP
 	n.cluster.note(n.Name, what, fmt.Sprintf("pid %d", p.pid))
 	if err := p.cmd.Process.Signal(s); err != nil {
 		return nil, fmt.Errorf("%s of %s (pid %d): %w", what, n.Name, p.pid, err)

@@ -51,6 +51,7 @@ type Result struct {
 	Report  check.Report
 	Err     error  // a startup failure or leftovers
 	Kept    string // where the evidence of a failure is saved
+	Repeats int    // rounds that hit no running child, and were played again
 }
 
 // OK reports whether the rounds passed.
@@ -115,7 +116,7 @@ func withStage(ctx context.Context, o Options, run func(*Stage) Result) (res Res
 func (s *Stage) Check(ctx context.Context, keep string, invariants ...string) Result {
 	h, err := s.Close(ctx)
 	h.Invariants = invariants
-	res := Result{History: h, Report: check.All(h), Err: err}
+	res := Result{History: h, Report: check.All(h), Err: err, Repeats: s.repeated}
 	if !res.OK() && keep != "" {
 		res.Kept = filepath.Join(keep, fmt.Sprintf("%d-%s-%d", s.Seed, s.FastFailover, history.Now()))
 		if err := s.Keep(res.Kept, h, res.String()); err != nil {

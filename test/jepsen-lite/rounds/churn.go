@@ -1,6 +1,7 @@
 package rounds
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -31,7 +32,7 @@ func (s *Stage) churn(ctx context.Context, stop <-chan struct{}, f nemesis.Fault
 			}
 		case <-ctx.Done():
 			return
-		case <-time.After(150 * time.Millisecond):
+		case <-time.After(cmp.Or(s.Churn, 150*time.Millisecond)):
 		}
 		bounded, cancel := context.WithTimeout(ctx, s.Timing.Recovery()+s.Timing.Takeover()+2*held)
 		if len(mine) == 0 || !started || len(mine) < churnTotal && terminated {

@@ -19,6 +19,7 @@ func (s *Stage) Play(ctx context.Context, f nemesis.Fault) bool {
 		r, ok := s.round(ctx, f)
 		if again > 0 && ok && !f.Calm && !slices.ContainsFunc(r.Affected, func(k history.Key) bool { return !churned(k) }) {
 			s.Log("   no long-lived child was running on %v; repeating the round", r.Victims)
+			s.repeated++
 			continue
 		}
 		s.record(*r)
@@ -50,7 +51,7 @@ func (s *Stage) round(ctx context.Context, f nemesis.Fault) (*history.Round, boo
 }
 
 func (s *Stage) play(ctx context.Context, f nemesis.Fault, r *history.Round) error {
-	before, cancel := context.WithTimeout(ctx, 2*time.Minute) // nothing is timed yet
+	before, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()
 	if f.Servers != 0 {
 		if err := s.scene().Resize(before, f.Servers); err != nil {

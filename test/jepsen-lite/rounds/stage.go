@@ -34,10 +34,12 @@ type Options struct {
 	Proxied       bool
 	Disks         bool          // see cluster.Config
 	Quiet         time.Duration // length of the stability check; 0 = Timing.Quiet
+	Churn         time.Duration // the pause between the client's starts and terminations; 0 = 150 ms
 	LogLevel      string
 	Log           func(format string, args ...any)
-	Now           func(Progress)      // called several times a second
-	Done          func(history.Round) // called after each round
+	Now           func(Progress)           // called several times a second
+	Done          func(history.Round)      // called after each round
+	OnExit        func(*cluster.ExitError) // see cluster.Config
 }
 
 // The children of every Stage, apart from those that the client starts and terminates.
@@ -47,6 +49,9 @@ const (
 	churnTotal = 3 // maximum number of dynamic children
 	maxNodes   = 5 // that the cluster can grow to
 )
+
+// setupTimeout limits each step before a fault. It is generous, because no invariant concerns those steps.
+const setupTimeout = 2 * time.Minute
 
 // Stage is a cluster with journaling children, a fenced register and two event consumers.
 type Stage struct {
@@ -63,6 +68,7 @@ type Stage struct {
 	stop      context.CancelFunc // of the consumers and watchers
 	clocks    []history.Sync
 	rounds    []history.Round
+	repeated  int // rounds that were played again and not recorded
 	limits    map[string]history.Limit
 	freed     sync.Once
 
@@ -117,7 +123,7 @@ func newStage(ctx context.Context, o Options) (s *Stage, err error) {
 	nodes := cmp.Or(o.Nodes, 3)
 	s.Cluster, err = cluster.New(cluster.Config{Binary: o.Binary, Dir: o.Dir, Nodes: nodes, Spare: maxNodes - nodes, Timing: o.Timing, FastFailover: o.FastFailover,
 		Proxied: o.Proxied, Disks: o.Disks, Allow: []string{o.Child}, Uploads: o.Released == "", Secrets: o.Released == "",
-		Volumes: o.Released == "", LogLevel: o.LogLevel, Log: o.Log})
+		Volumes: o.Released == "", LogLevel: o.LogLevel, Log: o.Log, OnExit: o.OnExit})
 	if err != nil {
 		return nil, errors.Join(err, s.Register.Close())
 	}
@@ -145,7 +151,7 @@ func newStage(ctx context.Context, o Options) (s *Stage, err error) {
 }
 
 func (s *Stage) startCluster(ctx context.Context) error {
-	bounded, cancel := context.WithTimeout(ctx, 2*time.Minute) // nothing is timed yet
+	bounded, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()
 	if err := s.Cluster.Start(bounded); err != nil {
 		return fmt.Errorf("the new cluster did not become ready: %w\n%s", err, s.tails(15))
@@ -168,6 +174,8 @@ func (s *Stage) StartSupervisor(ctx context.Context, name string, intensity *his
 		manifest["restart_intensity"] = map[string]any{"max_restarts": intensity.Max, "within": intensity.Within.String()}
 		s.limits[name] = *intensity
 	}
+	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
+	defer cancel()
 	at := history.Now()
 	if err := s.Client.StartSupervisor(ctx, manifest, s.key()); err != nil {
 		return fmt.Errorf("start of supervisor %s: %w", name, err)

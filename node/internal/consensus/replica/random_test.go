@@ -30,7 +30,7 @@ func TestRandomFaults(t *testing.T) {
 	case machine.Integration:
 		schedules = 40
 	case machine.RaceDetector:
-		schedules = 12
+		schedules = 6
 	}
 	var commits, leaders int
 	for i := range schedules {

@@ -16,7 +16,7 @@ children:
 END
 # Another network namespace is the reader's machine.
 example 'supnode forward' > commands
-export -f await has
+export -f await has no_node_crashed
 SUPNODE_ADDR=unix:$PWD/n1.sock unshare --net bash -eu << 'END'
 ip link set lo up
 for line in 1 2 3; do eval "$(sed -n ${line}p commands)" 2>> forward.log & done
