@@ -20,7 +20,6 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
-	"time"
 
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/test/await"
@@ -110,6 +109,9 @@ func testReleasedData(t *testing.T, r cluster.Release) {
 	supnode := shell.CLI
 	supnode("node", "adopt", n.Data) // it was copied to another disk
 	expect.NoError(t, c.Start(ctx))
+	if r.Format > 1 { // older fixtures store the default lease
+		supnode("cluster", "set", "lease_ttl="+machine.Lease.String())
+	}
 	checkFixture(ctx, t, c, r, 2)
 
 	backup := filepath.Join(t.TempDir(), "backup")
@@ -223,6 +225,9 @@ func checkFixture(ctx context.Context, t *testing.T, c *harness.Cluster, r clust
 	if r.Format >= 9 {
 		checkPortal(shell)
 	}
+	if r.Format >= 10 {
+		checkScheduledBehavior(shell)
+	}
 }
 
 func writeFixture(t *testing.T, r cluster.Release) {
@@ -296,6 +301,9 @@ func writeFixture(t *testing.T, r cluster.Release) {
 	if r.Format >= 9 {
 		writePortal(ctx, c, shell, client)
 	}
+	if r.Format >= 10 {
+		writeScheduledBehavior(c, shell)
+	}
 	expect.NoError(t, c.Node("n1").Kill())
 	var packed bytes.Buffer
 	z, err := gzip.NewWriterLevel(&packed, gzip.BestCompression)
@@ -362,8 +370,11 @@ func unpack(t *testing.T, file string, c *harness.Cluster) {
 // one prepares a one-node cluster for a release's data without starting it.
 func one(t *testing.T, binary string, r cluster.Release) *harness.Cluster {
 	t.Helper()
-	c := harness.New(t, harness.Config{Binary: binary, Nodes: 1, Timing: harness.Lease(500*time.Millisecond, 3*time.Second),
+	c := harness.New(t, harness.Config{Binary: binary, Nodes: 1,
 		Uploads: r.Format >= 4, Secrets: r.Format >= 4, Volumes: r.Format >= 5})
+	if r.Format == 1 { // its lease cannot change
+		c.Must(c.Node("n1").Configure("cluster: {lease_ttl: 3s}"))
+	}
 	if r.Format >= 9 {
 		c.Must(c.Node("n1").Configure(fmt.Sprintf("routes: {http: %q}", machine.Addr())))
 	}

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/harness"
@@ -59,9 +60,9 @@ func buildReleased(t *testing.T, r cluster.Release) string {
 	return path
 }
 
-// deadline limits the rest of a test. Call it after all builds.
+// deadline limits the rest of a test. Call it after all builds, and after the cluster is prepared.
 func deadline(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*await.Timeout)
+	ctx, cancel := context.WithTimeout(await.Context(t), 2*await.Timeout)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -70,8 +71,8 @@ func deadline(t *testing.T) context.Context {
 func startReleased(t *testing.T, r cluster.Release) (ctx context.Context, c *harness.Cluster, now string) {
 	t.Helper()
 	old, now := buildReleased(t, r), machine.Program(t, "cmd/supnode")
-	ctx = deadline(t)
-	return ctx, harness.Start(t, harness.Config{Binary: old}), now
+	c = harness.Start(t, harness.Config{Binary: old})
+	return deadline(t), c, now
 }
 
 // A cluster upgrades node by node with commands running, and can downgrade until the upgrade is
@@ -138,10 +139,14 @@ func testRollingUpgrade(t *testing.T, r cluster.Release) {
 		Older []struct{ Node string } `json:"older_nodes"`
 	}
 	expect.NoError(t, client.Once(ctx, w, http.MethodGet, "/v1/cluster", nil, nil, &info, "")) // also when an older server leads
-	if len(info.Older) != 1 || info.Older[0].Node != "n3" {
+	sameFormat := r.Format == format.Version                                                   // then there is nothing to finalize, and the way back stays open
+	switch {
+	case sameFormat && len(info.Older) == 0:
+	case !sameFormat && len(info.Older) == 1 && info.Older[0].Node == "n3":
+		refused(upgrade("n1"), "n3")
+	default:
 		t.Errorf("nodes that block the upgrade: %+v", info)
 	}
-	refused(upgrade("n1"), "n3")
 	if r.Format == 1 {
 		refused(client.Once(ctx, w, http.MethodPost, "/v1/supervisors/s0/children/w/stop", nil, nil, nil, ""), "stop_child")
 		refused(client.Once(ctx, w, http.MethodPost, "/v1/supervisors/s0/children/w/restart", url.Values{"now": {"true"}}, nil, nil, ""), "now")
@@ -152,6 +157,10 @@ func testRollingUpgrade(t *testing.T, r cluster.Release) {
 	put("n3", now)
 	expect.NoError(t, upgrade("n2"))
 	start()
+	if sameFormat {
+		put("n3", old)
+		return
+	}
 
 	n := c.Node("n3")
 	expect.NoError(t, n.Term())
@@ -159,6 +168,7 @@ func testRollingUpgrade(t *testing.T, r cluster.Release) {
 		t.Fatal(err)
 	}
 	n.Binary = old
+	n.ExpectExit()
 	expect.NoError(t, n.Start())
 	if status, err := n.Wait(ctx); err != nil || status == 0 {
 		t.Errorf("the released version joined an upgraded cluster: status %d, %v", status, err)
