@@ -18,7 +18,8 @@ const overdueAfter = 5 * time.Second
 type HangDetector struct {
 	key   sup.Key
 	inc   sup.Incarnation
-	busy  int // children of the same supervisor that are starting or stopping
+	busy  int  // children of the same supervisor that are starting or stopping
+	kill  bool // a request has asked to kill the child at once
 	since time.Time
 }
 
@@ -35,9 +36,10 @@ func (d *HangDetector) Overdue(s *fsm.State, cmd fsm.Command, now time.Time) *su
 		*d = HangDetector{}
 		return nil
 	}
-	// Siblings that finish are progress: this child's turn may still come.
-	if busy := s.Busy(c.Key.Supervisor); d.key != c.Key || d.inc != c.Inc || busy < d.busy {
-		*d = HangDetector{key: c.Key, inc: c.Inc, busy: busy, since: now}
+	// Siblings that finish are progress: this child's turn may still come. A request to kill the child
+	// shortens the limit, so the time before that request must not count.
+	if busy := s.Busy(c.Key.Supervisor); d.key != c.Key || d.inc != c.Inc || busy < d.busy || d.kill != c.Now {
+		*d = HangDetector{key: c.Key, inc: c.Inc, busy: busy, kill: c.Now, since: now}
 	}
 	limit := overdueAfter
 	text := fmt.Sprintf("the init of child %s on node %s has not returned after its init_timeout "+

@@ -11,10 +11,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Many children that stop together may take long on a busy machine. A child counts as hanging only
-// once no others are exiting.
-func TestSlowBulkStopIsNotOverdue(t *testing.T) {
-	t.Parallel()
+// stoppingPool returns a state in which five children stop together, the command that waits for them,
+// and a function that reports the end of a child.
+func stoppingPool() (*fsm.State, fsm.Command, func(child int)) {
 	s := fsm.New()
 	apply := func(e fsm.Entry) fsm.Applied { return s.Apply(s.Index()+1, e) }
 	apply(fsm.Entry{Commands: []fsm.Command{{Bootstrap: &fsm.Bootstrap{Cluster: "c", Version: format.Version}}}})
@@ -37,15 +36,22 @@ func TestSlowBulkStopIsNotOverdue(t *testing.T) {
 	}
 	stop := fsm.Command{StopSupervisor: &fsm.StopSupervisor{Name: "pool"}}
 	apply(fsm.Entry{Commands: []fsm.Command{stop}})
+	return s, stop, func(child int) { report(child, fsm.ReportEnded) }
+}
 
+// Many children that stop together may take long on a busy machine. A child counts as hanging only
+// once no others are exiting.
+func TestSlowBulkStopIsNotOverdue(t *testing.T) {
+	t.Parallel()
+	s, stop, end := stoppingPool()
 	var detector HangDetector
-	now, limit := time.Now(), overdueAfter+s.Child(start.Placements[0].Key).StopTimeout().Std()
+	now, limit := time.Now(), overdueAfter+sup.DefaultShutdownTimeout.Std()
 	for i := range 4 { // the awaited child exits last
 		if p := detector.Overdue(s, stop, now); p != nil {
 			t.Fatalf("after %d ends: %+v", i, p)
 		}
 		now = now.Add(limit - time.Millisecond)
-		report(4-i, fsm.ReportEnded)
+		end(4 - i)
 	}
 	detector.Overdue(s, stop, now)
 	if p := detector.Overdue(s, stop, now.Add(limit-time.Millisecond)); p != nil {
@@ -54,6 +60,25 @@ func TestSlowBulkStopIsNotOverdue(t *testing.T) {
 	if p := detector.Overdue(s, stop, now.Add(limit)); p == nil || p.Code != sup.CodeStopPending || p.Child != "w0" ||
 		!strings.Contains(p.Detail, "within "+limit.String()) {
 		t.Errorf("after exits stopped: %+v", p)
+	}
+}
+
+// A waiting command advises --now. It must not fail when the user takes a while to follow that advice.
+func TestKillRestartsTheOverdueLimit(t *testing.T) {
+	t.Parallel()
+	s, stop, _ := stoppingPool()
+	var detector HangDetector
+	now := time.Now()
+	detector.Overdue(s, stop, now)
+
+	kill := fsm.Command{StopSupervisor: &fsm.StopSupervisor{Name: "pool", Now: true}}
+	s.Apply(s.Index()+1, fsm.Entry{Commands: []fsm.Command{kill}})
+	now = now.Add(overdueAfter)
+	if p := detector.Overdue(s, stop, now); p != nil {
+		t.Errorf("at the time of the kill: %+v", p)
+	}
+	if p := detector.Overdue(s, stop, now.Add(overdueAfter)); p == nil || p.Code != sup.CodeStopPending {
+		t.Errorf("%s after the kill: got %+v, want stop_pending", overdueAfter, p)
 	}
 }
 
