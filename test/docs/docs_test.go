@@ -19,6 +19,7 @@ import (
 
 func TestMain(m *testing.M) {
 	machine.ExitIfShort()
+	machine.Parallel = 3 // the pages compile programs and start real apps, which must be ready within the default timeouts
 	os.Exit(machine.Run(m))
 }
 

@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 			os.Exit(1)
 		}
 	default:
-		machine.Parallel = 6 // nearly every test has its own cluster
+		machine.Parallel = 5 // nearly every test has its own cluster
 		testcluster.Strict{Lease: machine.Lease, Abortable: await.Abortable}.Enforce()
 		os.Exit(harness.Main(m))
 	}

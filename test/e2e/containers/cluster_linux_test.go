@@ -20,7 +20,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	machine.Parallel = 4 // Podman needs much CPU time
+	machine.Parallel = 3 // Podman needs much CPU time
 	os.Exit(harness.Main(m))
 }
 
