@@ -2,6 +2,8 @@ package actor_test
 
 import (
 	"context"
+	"crypto/rand"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"runtime"
@@ -20,6 +22,9 @@ var (
 	tick   = actor.DefineCast[*int]("bench.tick")
 	ping   = actor.DefineCall[int, int]("bench.ping")
 	settle = actor.DefineCall[struct{}, struct{}]("bench.sync")
+	reject = actor.DefineCall[struct{}, struct{}]("bench.reject")
+
+	errRejected = errors.New("no such user")
 )
 
 func benchSystem(b testing.TB) *actor.System {
@@ -27,6 +32,7 @@ func benchSystem(b testing.TB) *actor.System {
 	actor.OnCast(w, tick, func(_ *actor.Context, s *state, _ *int) error { s.n++; return nil })
 	actor.OnCall(w, ping, func(_ *actor.Context, _ *state, n int) (int, error) { return n, nil })
 	actor.OnCall(w, settle, func(*actor.Context, *state, struct{}) (struct{}, error) { return struct{}{}, nil })
+	actor.OnCall(w, reject, func(*actor.Context, *state, struct{}) (struct{}, error) { return struct{}{}, errRejected })
 	reg := actor.NewRegistry()
 	reg.Register(w)
 	var deadline atomic.Int64
@@ -115,6 +121,46 @@ func BenchmarkCall(b *testing.B) {
 		if _, err := ping.Call(context.Background(), ref, 1); err != nil {
 			b.Fatal(err)
 		}
+	}
+}
+
+// rejections returns a function that makes a call which an actor with the given secrets rejects.
+func rejections(tb testing.TB, secrets map[string][]byte) func() {
+	s := benchSystem(tb)
+	if err := s.Spawn(actor.Spec{Key: key("w"), Incarnation: 1, Behavior: "bench", Secrets: secrets}); err != nil {
+		tb.Fatal(err)
+	}
+	ref := s.Ref("s", "w")
+	return func() {
+		if _, err := reject.Call(context.Background(), ref, struct{}{}); !errors.Is(err, errRejected) {
+			tb.Fatal(err)
+		}
+	}
+}
+
+// signingKey is as long as an RSA key of 2,048 bits.
+func signingKey() map[string][]byte {
+	der := make([]byte, 1218)
+	rand.Read(der)
+	return map[string][]byte{"SIGNING_KEY": pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})}
+}
+
+func BenchmarkRejectedCall(b *testing.B) {
+	for name, secrets := range map[string]map[string][]byte{"plain": nil, "with a key": signingKey()} {
+		b.Run(name, func(b *testing.B) {
+			call := rejections(b, secrets)
+			b.ReportAllocs()
+			for b.Loop() {
+				call()
+			}
+		})
+	}
+}
+
+func TestMaskIsBuiltOnce(t *testing.T) {
+	plain, keyed := testing.AllocsPerRun(200, rejections(t, nil)), testing.AllocsPerRun(200, rejections(t, signingKey()))
+	if keyed > plain+10 {
+		t.Errorf("a rejected call makes %.0f allocations with a key, and %.0f without it", keyed, plain)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/internal/pause"
+	"github.com/supnode/supnode/internal/secret"
 )
 
 type phase uint32
@@ -74,6 +75,7 @@ type cellExtra struct {
 	idle     *idleTimer
 	restored []byte // the checkpoint at startup
 	secrets  map[string][]byte
+	mask     func() secret.Mask // hides the secrets; nil until an error needs it
 	store    *store
 	// preparesState is set if the value passed to Restored had its interfaces filled in.
 	preparesState bool

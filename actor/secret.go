@@ -2,6 +2,7 @@ package actor
 
 import (
 	"slices"
+	"sync"
 
 	"github.com/supnode/supnode/internal/secret"
 )
@@ -28,10 +29,23 @@ func (c *cell) secrets() map[string][]byte {
 
 // mask hides the actor's secrets in the text of an error or panic. mu must not be held.
 func (c *cell) mask(text string) string {
-	var m secret.Mask
-	for name, value := range c.secrets() {
+	secrets := c.secrets()
+	if text == "" || len(secrets) == 0 {
+		return text
+	}
+	c.mu.Lock()
+	if c.more.mask == nil {
+		c.more.mask = sync.OnceValue(func() secret.Mask { return maskOf(secrets) })
+	}
+	mask := c.more.mask
+	c.mu.Unlock()
+	return mask().Apply(text)
+}
+
+func maskOf(secrets map[string][]byte) (m secret.Mask) {
+	for name, value := range secrets {
 		m.Add(value)
 		m.AddCredentials(secret.Find(name, string(value)))
 	}
-	return m.Apply(text)
+	return m
 }

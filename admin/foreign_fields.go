@@ -69,7 +69,7 @@ var translations = map[string][]translation{
 		{names: "ulimits LimitNOFILE", write: "limits: {open_files: 65536}"},
 		{names: "resources", write: "limits: {memory: 512MiB, cpus: 0.5}", note: "requests correspond to reserve"},
 		{names: "mem_reservation requests reservations", write: "reserve: {memory: 512MiB}"},
-		{names: "restartPolicy autorestart", write: "restart: permanent", note: "the other values are transient and temporary"},
+		{names: "restartPolicy autorestart", write: "restart: permanent", note: "transient restarts only after a failure"},
 		{names: "restart_delay RestartSec exp_backoff_restart_delay reschedule", write: "backoff: {initial: 5s}"},
 		{names: "max_restarts startretries backoffLimit", note: "set restart_intensity: {max_restarts: 5, within: 10s} on the supervisor"},
 		{names: "stop_grace_period terminationGracePeriodSeconds kill_timeout stop_timeout stopwaitsecs TimeoutStopSec", write: "shutdown_timeout: 30s"},

@@ -117,16 +117,20 @@ func fieldError(d *huma.ErrorDetail) sup.FieldError {
 var chosen = regexp.MustCompile(`^expected value to be one of "(.*)"$`)
 
 // restarts maps the restart policies of other tools to supnode's restart types.
-var restarts = map[string]sup.Restart{
-	"always": sup.Permanent, "unlessstopped": sup.Permanent, "any": sup.Permanent, "yes": sup.Permanent,
-	"onfailure": sup.Transient, "onabnormal": sup.Transient, "unexpected": sup.Transient,
-	"no": sup.Temporary, "never": sup.Temporary, "none": sup.Temporary,
+var restarts = map[string]string{
+	"always": "permanent", "unlessstopped": "permanent", "any": "permanent", "yes": "permanent",
+	"onfailure": "transient", "onabnormal": "transient", "unexpected": "transient",
+	"no": noRestart, "never": noRestart, "none": noRestart,
 }
+
+// noRestart translates a policy that never restarts a crashed service, as the Compose converter does. A temporary
+// child would also vanish when its node restarts.
+const noRestart = "transient, with max_retries: 0 and backoff: {}"
 
 // suggestValue suggests the closest known value.
 func suggestValue(text string, known []string) string {
 	policy, _, _ := strings.Cut(text, ":") // as in on-failure:3
-	if here := string(restarts[foldName(policy)]); slices.Contains(known, here) {
+	if here := restarts[foldName(policy)]; here != "" && slices.Contains(known, string(sup.Transient)) {
 		return fmt.Sprintf("; the equivalent of %s is %s", text, here)
 	}
 	if like := textutil.Closest(text, known); like != "" {

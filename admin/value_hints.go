@@ -173,7 +173,7 @@ func shapeHint(holder, name string, value any, text string) string {
 	case name == "tcp" && text != "":
 		example = fmt.Sprintf(`"127.0.0.1:%s"`, text)
 	case name == "restart" && value == false:
-		example = string(sup.Temporary)
+		example = noRestart
 	case name == "spread" && value == true:
 		return "expected the name of a node tag; to spread replicas over nodes, write selector: spread"
 	}

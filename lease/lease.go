@@ -68,6 +68,8 @@ type Goodbye struct {
 	// Within is the time left, in ns, until the node must begin to stop its children; 0 if unknown.
 	Within int64 `cbor:"100,keyasint,omitempty" since:"3,optional"`
 	// KillWithin is the time left, in ns, until the node kills its remaining children; 0 if unknown.
+	//
+	// Deprecated: Nodes do not set it, so that no leader answers with [ToAgent.EndWaits].
 	KillWithin int64 `cbor:"1220,keyasint,omitempty" since:"10,optional"`
 }
 
@@ -93,8 +95,9 @@ type ToAgent struct {
 	Retract bool `cbor:"282,keyasint,omitempty" since:"4"`
 	// Offers carries durable messages to running actors.
 	Offers []Offer `cbor:"740,keyasint,omitempty" since:"6"`
-	// EndWaits lists stopping commands that must end with their main process, because later children
-	// need the rest of a shutdown's time (P4).
+	// EndWaits lists stopping commands that must end with their main process.
+	//
+	// Deprecated: Leaders do not set it, and nodes ignore it.
 	EndWaits []Held `cbor:"1220,keyasint,omitempty" since:"10,optional"`
 }
 

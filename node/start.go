@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/internal/fdtable"
-	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/internal/notice"
@@ -181,9 +180,6 @@ func (n *Node) Leave(ctx context.Context) error {
 	n.restarts.close()
 	if n.exec != nil {
 		n.exec.BeginLeave()
-		if !feature.SurvivorWaits.In(n.version()) { // an older leader would not reserve the time of later children
-			n.exec.EndAllWaits()
-		}
 	}
 	ctx, cancel := n.withDefaultTimeout(ctx, n.ShutdownTimeout())
 	defer cancel()

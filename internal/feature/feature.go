@@ -148,7 +148,6 @@ const (
 // The features of version 10.
 const (
 	RestoredOrder Feature = 10 // after a failed apply, children keep their places and follow their dependencies
-	SurvivorWaits Feature = 10 // the leader ends a stop's wait for survivors when a shutdown runs short of time
 
 	AgedWindows        Feature = 10 // restart windows count the pauses of a local node
 	ScheduledBehaviors Feature = 10 // a Go behavior may have a schedule

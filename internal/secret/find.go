@@ -10,7 +10,7 @@ import (
 // its URLs, connection strings and options. The name may be empty. Find takes linear time.
 func Find(name, value string) (found []string) {
 	value = strings.TrimSpace(value)
-	if name != "PWD" && isCredential(value, credentialLength(name)) {
+	if !isPathVariable(name, value) && isCredential(value, credentialLength(name)) {
 		found = append(found, value)
 		if !containsAny(value, "://", `"`) { // it may be a list of keys, or USER:PASSWORD
 			found = append(found, longParts(value, ",:", minPart)...)

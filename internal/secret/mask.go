@@ -9,7 +9,7 @@ import (
 // Redacted takes the place of a value.
 const Redacted = "[redacted]"
 
-// Mask hides exact occurrences of values. The zero value hides nothing.
+// Mask hides values, whichever of their bytes are percent-encoded. The zero value hides nothing.
 type Mask struct {
 	values  [][]byte
 	longest int
@@ -26,10 +26,11 @@ func (m *Mask) Add(value []byte) {
 	if len(onTerminal) > len(value) {
 		m.values = append(m.values, onTerminal)
 	}
-	m.longest = max(m.longest, len(onTerminal))
+	m.longest = max(m.longest, escapeLength*len(value))
 }
 
-// AddCredentials hides values also in the forms that they take inside and outside of URLs and quoted strings.
+// AddCredentials hides values also in the forms that they take inside and outside of URLs and quoted strings. The
+// usual percent-encodings are among them, because a stray % before a value spoils the decoding of the text.
 func (m *Mask) AddCredentials(values []string) {
 	var forms []string
 	for _, value := range distinct(values) {
@@ -48,25 +49,36 @@ func (m *Mask) AddCredentials(values []string) {
 // ApplyCut is Apply for a text that a limit has cut at its beginning or its end. It also hides the piece of a value
 // that remains there.
 func (m Mask) ApplyCut(text string) string {
-	raw := []byte(text)
-	wider := Mask{values: slices.Clone(m.values)}
-	for _, value := range m.values {
-		var head, tail []byte
-		for n := minPassword; n < len(value) && n <= len(raw); n++ {
-			if bytes.HasSuffix(value, raw[:n]) {
-				head = raw[:n]
-			}
-			if bytes.HasSuffix(raw, value[:n]) {
-				tail = value[:n]
-			}
-		}
-		wider.Add(head)
-		wider.Add(tail)
+	wider := Mask{values: slices.Clone(m.values), longest: m.longest}
+	wider.addPieces(m.values, []byte(text), 0)
+	whole := withoutCutEscape([]byte(text))
+	for _, reading := range append(decodings(whole), whole) {
+		wider.addPieces(m.values, reading, escapeLength-1)
 	}
 	return wider.Apply(text)
 }
 
-// Longest returns the length of the longest value.
+// addPieces hides the ends of values with which text begins, and their beginnings with which it ends. Up to
+// maxSkip bytes may precede the former.
+func (m *Mask) addPieces(values [][]byte, text []byte, maxSkip int) {
+	for _, value := range values {
+		var head, tail []byte
+		for n := minPassword; n < len(value) && n <= len(text); n++ {
+			for skip := 0; skip <= maxSkip && skip+n <= len(text); skip++ {
+				if piece := text[skip : skip+n]; bytes.HasSuffix(value, piece) {
+					head = piece
+				}
+			}
+			if bytes.HasSuffix(text, value[:n]) {
+				tail = value[:n]
+			}
+		}
+		m.Add(head)
+		m.Add(tail)
+	}
+}
+
+// Longest returns the most bytes that a value can take in a text.
 func (m Mask) Longest() int { return m.longest }
 
 // Apply returns text with the values hidden.
@@ -80,9 +92,29 @@ func (m Mask) Apply(text string) string {
 // From returns text[start:] with the values hidden, including one that begins before start.
 // Overlapping and adjacent values are replaced together.
 func (m Mask) From(text []byte, start int) (masked []byte) {
+	skipped := max(0, start-m.longest)
+	text, start = text[skipped:], start-skipped
+	hidden := m.find(text)
+	for _, decoded := range decodings(text) {
+		markEncoded(hidden, text, m.find(decoded))
+	}
+	masked = make([]byte, 0, len(text)-start)
+	for i := start; i < len(text); i++ {
+		switch {
+		case !hidden[i]:
+			masked = append(masked, text[i])
+		case i == start || !hidden[i-1]:
+			masked = append(masked, Redacted...)
+		}
+	}
+	return masked
+}
+
+// find marks the bytes of text that belong to a value.
+func (m Mask) find(text []byte) []bool {
 	hidden := make([]bool, len(text))
 	for _, value := range m.values {
-		for at, end := max(0, start-len(value)), 0; ; at++ {
+		for at, end := 0, 0; ; at++ {
 			i := bytes.Index(text[at:], value)
 			if i < 0 {
 				break
@@ -93,13 +125,5 @@ func (m Mask) From(text []byte, start int) (masked []byte) {
 			}
 		}
 	}
-	for i := start; i < len(text); i++ {
-		switch {
-		case !hidden[i]:
-			masked = append(masked, text[i])
-		case i == start || !hidden[i-1]:
-			masked = append(masked, Redacted...)
-		}
-	}
-	return masked
+	return hidden
 }

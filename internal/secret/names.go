@@ -35,6 +35,8 @@ var (
 	wordSeparators = strings.NewReplacer("-", "_", ".", "_")
 	// settingValue matches a switch or the path of a file. A key in Base64 can begin with a slash too, but has capitals.
 	settingValue = regexp.MustCompile(`^((?i:true|false|none|null|enabled|disabled|required|optional)|\.{0,2}(/[a-z0-9_.-]+){2,})$`)
+	// keyFile matches the path of a file with a key. Neither Base64 nor a token begins with a slash and has a dot.
+	keyFile = regexp.MustCompile(`^\.{0,2}/[\w./-]+\.(json|pem|key|crt|p8|p12|pfx|jks)$`)
 )
 
 // Shorter values would match too much ordinary text.
@@ -65,6 +67,14 @@ func credentialLength(name string) int {
 // isCredential reports whether a whole value is a credential, given the credentialLength of its name.
 func isCredential(value string, minLength int) bool {
 	return minLength > 0 && len(value) >= minLength && !settingValue.MatchString(value)
+}
+
+// isPathVariable reports whether a variable holds a path, although its name suggests a credential. A person may
+// choose any text as a password, so only a key can be the name of a key's file instead.
+func isPathVariable(name, value string) bool {
+	namesKey := strings.HasSuffix(name, "_KEY") || strings.HasSuffix(name, "CREDENTIALS")
+	isKeyFile := namesKey && !containsAny(name, "PASS", "SECRET") && keyFile.MatchString(value)
+	return isKeyFile || name == "PWD" || name == "GOOGLE_APPLICATION_CREDENTIALS" && strings.HasSuffix(value, ".json")
 }
 
 func containsAny(text string, words ...string) bool {

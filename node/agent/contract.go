@@ -111,8 +111,6 @@ type (
 		Inc     sup.Incarnation
 		Timeout int64
 	}
-	// endWait makes a stopping command end with its main process.
-	endWait lease.Held
 	// Offer passes a durable message to the runner of actors.
 	Offer lease.Offer
 	// Kill kills an incarnation at once. Ended follows.
@@ -156,7 +154,6 @@ func (Send) agentAction()     {}
 func (Hangup) agentAction()   {}
 func (Spawn) agentAction()    {}
 func (Stop) agentAction()     {}
-func (endWait) agentAction()  {}
 func (Offer) agentAction()    {}
 func (Kill) agentAction()     {}
 func (Lease) agentAction()    {}

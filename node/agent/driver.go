@@ -389,12 +389,6 @@ func (d *Driver) perform(a Action) {
 		for _, r := range d.gate.runners {
 			r.Kill(a)
 		}
-	case endWait:
-		for _, r := range d.gate.runners {
-			if commands, ok := r.(interface{ EndWait(lease.Held) }); ok {
-				commands.EndWait(lease.Held(a))
-			}
-		}
 	case Offer:
 		for _, r := range d.gate.runners {
 			if actors, ok := r.(interface{ Offer(Offer) }); ok {

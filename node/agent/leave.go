@@ -208,7 +208,7 @@ func (m *Machine) leaveNotice() *lease.Goodbye {
 	}
 	l.stream, l.sentAt, l.sentDone = m.stream.id, m.now, false
 	m.postponeStopInPlace()
-	return &lease.Goodbye{Session: m.session, Within: max(l.stopInPlaceAt-m.now, 1), KillWithin: max(l.killAt-m.now, 1)}
+	return &lease.Goodbye{Session: m.session, Within: max(l.stopInPlaceAt-m.now, 1)}
 }
 
 // sendFinalGoodbye tells the leader that all children have stopped and been reported.

@@ -167,9 +167,6 @@ func (m *Machine) handleFrame(id uint64, f lease.ToAgent) {
 		for _, st := range f.Stops {
 			m.handleStop(st)
 		}
-		for _, h := range f.EndWaits {
-			m.emit(endWait(h))
-		}
 		for _, sp := range f.Spawns {
 			m.handleSpawn(sp)
 		}

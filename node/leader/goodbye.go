@@ -21,10 +21,6 @@ func (m *Machine) handleGoodbye(s *stream, g *lease.Goodbye) {
 		v.forceAt = max(m.now+g.Within-2*m.st.Lease().H, 1)
 		v.halfwayAt = min(cmp.Or(v.halfwayAt, never), m.now+g.Within/2)
 	}
-	if !ended && g.KillWithin > 0 {
-		v.killAt = m.now + min(g.KillWithin, never-m.now)
-		m.scheduleWaitCheck(v)
-	}
 	switch {
 	case ended && g.Done:
 		m.send(s, lease.ToAgent{Farewell: &lease.Farewell{Done: true}})

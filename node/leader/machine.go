@@ -155,7 +155,7 @@ func New(cfg Config, now Instant, st *fsm.State) *Machine {
 	m.confirms.lastEntry, m.confirms.lastActivity = now, now
 	m.renewals.configure(&m.cfg, m.usesRounds())
 	m.approveLiveSessions()
-	m.shutdown.repeatAt, m.shutdown.waitCheckAt = never, never
+	m.shutdown.repeatAt = never
 	m.holdMoves()
 	m.startScheduler()
 	m.placer.rescan = true
@@ -208,7 +208,6 @@ func (m *Machine) StepAll(evs []Event, now Instant, st *fsm.State) []Action {
 		m.moveChildren()
 		m.sendChecks()
 		m.repeatShutdown()
-		m.checkWaits()
 		m.beginRound()
 		m.answerReads()
 		m.propose()
@@ -274,7 +273,7 @@ func (m *Machine) runTimers() {
 func (m *Machine) setTimer() {
 	at := min(m.renewalsDue(), m.tickAt(), m.detector.checkAt, m.detector.probeAt,
 		m.orders.repeatAt, m.placer.rescanAt, m.moves.scanAt, m.disconnects.scanAt,
-		m.shutdown.repeatAt, m.shutdown.waitCheckAt, m.retireAt(), m.releaseAt(), m.scheduleWake())
+		m.shutdown.repeatAt, m.retireAt(), m.releaseAt(), m.scheduleWake())
 	if at != never && at != m.timerAt {
 		m.timerAt = at
 		m.emit(Wake{At: at})

@@ -69,7 +69,6 @@ type member struct {
 
 	// These fields describe a node that is leaving. The times are 0 until it announces a deadline.
 	forceAt     Instant // when its replicas move regardless of max_parallel
-	killAt      Instant // when it kills its remaining children
 	halfwayAt   Instant // when half of its time to leave has passed
 	saidGoodbye bool    // its agent has sent a Goodbye, and so knows that it is leaving
 

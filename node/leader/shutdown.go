@@ -16,10 +16,9 @@ import (
 // (P4). The stops are not committed: Left frees the slots, so that groups later restart in order.
 // A new leader repeats the sequence, and agents immediately confirm what has already stopped.
 type shutdown struct {
-	holdUntil   Instant // moves of ordered children wait until then for more nodes to leave
-	repeatAt    Instant // when repeatShutdown must next run, or never
-	waitCheckAt Instant // when checkWaits must next run, or never
-	resigning   bool    // see Resigning
+	holdUntil Instant // moves of ordered children wait until then for more nodes to leave
+	repeatAt  Instant // when repeatShutdown must next run, or never
+	resigning bool    // see Resigning
 	// awaited has the children that are currently stopping, by top-level supervisor.
 	awaited map[sup.Name]map[sup.Key]bool
 }
@@ -140,19 +139,17 @@ func (m *Machine) repeatShutdown() {
 	m.stopNext(slices.Sorted(maps.Keys(s.awaited)))
 }
 
-// stopsInPlace reports whether the node has begun its in-place stops and its session is not ending.
-func (v *member) stopsInPlace() bool { return v.stopped != nil && !v.down }
-
-// hasYetToStop reports whether the node must stop a child in place and has not confirmed that stop.
-func (v *member) hasYetToStop(c *fsm.Child) bool {
-	return v.session == c.Session && v.stopped[c.Key] != c.Inc && v.departs(c)
+// mustStopInPlace reports whether the node has begun its in-place stops, and has yet to confirm that of c.
+func (v *member) mustStopInPlace(c *fsm.Child) bool {
+	hasBegun := v.stopped != nil && !v.down
+	return hasBegun && v.session == c.Session && v.stopped[c.Key] != c.Inc && v.departs(c)
 }
 
 // stopNext orders the next in-place stops in each of the given supervision trees.
 func (m *Machine) stopNext(trees []sup.Name) {
 	remains := func(c *fsm.Child) bool {
 		v := m.members[c.Node]
-		return v != nil && v.stopsInPlace() && v.hasYetToStop(c)
+		return v != nil && v.mustStopInPlace(c)
 	}
 	stops := map[sup.NodeName][]lease.Stop{}
 	for _, tree := range trees {

@@ -80,6 +80,57 @@ func TestComingFromWithRealPrograms(t *testing.T) {
 	}
 }
 
+// Each row of the section Restart gets a child that crashes once, one that exits cleanly once, and one that runs
+// until its node restarts. The last must return, and a child that stays down after a crash must not look healthy.
+func TestRestartRowsThroughACrashAnExitAndAReboot(t *testing.T) {
+	t.Parallel()
+	_, section, _ := strings.Cut(read(t, "../../docs/start/coming-from.md"), "\n## Restart\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	var manifests []string
+	var checks, afterReboot string
+	for line := range strings.Lines(section) {
+		setting, translation, isRow := strings.Cut(line, " | ")
+		if !isRow || strings.HasPrefix(line, "| Other tools") {
+			continue
+		}
+		var fields, supervisorFields string
+		for _, field := range regexp.MustCompile("`(\\w+: [^`]+)`").FindAllStringSubmatch(translation, -1) {
+			fields += ", " + field[1]
+		}
+		if strings.HasPrefix(translation, "Supervisor:") {
+			fields, supervisorFields = "", fields
+		}
+		name := fmt.Sprint("row", len(manifests))
+		manifest := "{name: " + name + supervisorFields + ", children: ["
+		for _, status := range []string{"75", "0", "none"} {
+			manifest += fmt.Sprintf(`{id: exit-%s, dir: $PWD, command: $PWD/service, args: [%s.%[1]s, "%[1]s"]%[3]s}, `, status, name, fields)
+		}
+		manifests = append(manifests, manifest+"]}")
+
+		restarts := func(status string) string { return fmt.Sprintf("await 'started %s.%s 2'\n", name, status) }
+		if strings.Contains(setting, "`Restart=no`") {
+			checks += fmt.Sprintf("await 'exits 1 supnode status %s | has exit-75'\nexits 1 started %[1]s.75 2\n", name)
+		} else {
+			checks += restarts("75")
+		}
+		if strings.Contains(fields, "transient") {
+			checks += fmt.Sprintf("await 'supnode show %s/exit-0 | has exited'\n", name)
+		} else {
+			checks += restarts("0")
+		}
+		afterReboot += restarts("none")
+	}
+	if len(manifests) < 9 {
+		t.Fatalf("only %d rows are found", len(manifests))
+	}
+	runGuideScript(t, `start_node 1
+node=$!
+started() { [ "$(wc -l < "$1")" -ge "$2" ]; }
+script_at service 'echo >> $1; [ $(wc -l < $1) = 1 -a $2 != none ] || exec sleep 1000; until [ -e exit ]; do sleep 0.5; done; exit $2'
+supnode apply --watch 0 - << END
+`+strings.Join(manifests, "\n---\n")+"\nEND\ntouch exit\n"+checks+"kill $node\nwait $node\nstart_node 1\n"+afterReboot)
+}
+
 // with sets fields in the page's manifest, and adds a child "db" to depend on.
 func with(manifest, key, fields string) string {
 	manifest = strings.Replace(manifest, "children:\n", "children:\n  - {id: db, command: /bin/sleep, args: [1000]}\n", 1) + "\n"

@@ -40,6 +40,10 @@ func startPodman(t testing.TB) *Podman {
 	s := p.builder
 	config := s.Write("registry.yaml", fmt.Sprintf("{version: 0.1, storage: {inmemory: {}}, http: {addr: %q}}", Registry))
 	p.registry = exec.Command("docker-registry", "serve", config)
+	accessLog, err := os.Create(s.Path("registry.log"))
+	s.Must(err)
+	defer accessLog.Close()
+	p.registry.Stdout = accessLog
 	s.Must(p.registry.Start())
 	t.Cleanup(p.StopRegistry)
 	private := httptest.NewServer(http.HandlerFunc(p.servePrivate))
@@ -73,6 +77,9 @@ func (p *Podman) servePrivate(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusUnauthorized)
 	fmt.Fprint(w, `{"errors": [{"code": "UNAUTHORIZED", "message": "authentication required"}]}`)
 }
+
+// RegistryRequests returns the number of requests that the registry has answered.
+func (p *Podman) RegistryRequests() int { return strings.Count(p.builder.Read("registry.log"), "\n") }
 
 // StopRegistry makes every further pull fail.
 func (p *Podman) StopRegistry() {

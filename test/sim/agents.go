@@ -183,7 +183,6 @@ func (a *agentDriver) received(stream uint64, f lease.ToAgent) {
 		f.RestartStep = &lease.RestartReply{Session: r.Session, Seq: r.Seq}
 	}
 	a.step(agent.Received{Stream: stream, Frame: f})
-	a.p.runner.endWaits(f.EndWaits)
 }
 
 // dial looks for a leader until it has one.

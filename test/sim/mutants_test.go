@@ -201,7 +201,6 @@ var mutants = []struct {
 	// The environment.
 	{"guardian_no_deadline", rough(every{faultPause: 700}, func(p *Plan) { p.GoShare = 0 }), 30, safety},
 	{"tunnel_is_proof", withTunnels, 20, safety},
-	{"waits_not_ended", shutdownWithSurvivors, 3, []string{"I6"}},
 	{"p0_off", rough(every{faultKill: 600}, func(p *Plan) { p.SlowKill, p.GoShare, p.Settings.FastFailover = true, 0, "loopback" }), 60, safety},
 	{"p1_off", rough(every{faultKill: 600}, func(p *Plan) { p.SlowKill, p.GoShare = true, 0 }), 60, safety},
 	{"hung_leader_stays", rough(every{faultHang: 1500}, nil), 20, []string{"I4"}},

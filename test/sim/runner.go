@@ -198,7 +198,7 @@ func (r *runner) stop(s agent.Stop) {
 		if l.dead || l.stopping {
 			return
 		}
-		w.checkShutdownOrder(l)
+		w.checkShutdownOrder(l, s.Timeout)
 		w.checkBudget(l)
 		w.checkLastReplica(l)
 		w.ledger.asksToStop(l)

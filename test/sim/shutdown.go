@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/lease"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -50,16 +49,6 @@ func (w *World) limitShutdown() {
 // hasSurvivor reports whether the main process exits at the stop signal, while another process stays.
 func (l *life) hasSurvivor() bool { return l.key == sup.Key{Supervisor: shutdownTree, Child: launcher} }
 
-// endWaits kills the survivors of stopping commands (P4). It takes the leader's order directly, because the
-// agent only passes that on, in an action that is not exported.
-func (r *runner) endWaits(commands []lease.Held) {
-	for _, c := range commands {
-		if l := r.find(c.Key, c.Inc); l != nil && l.stopping && l.hasSurvivor() && !l.w.mutant.is("waits_not_ended") {
-			l.kill(l.w.upTo(5*millisecond), sup.ExitShutdown)
-		}
-	}
-}
-
 // idleAfterShutdown keeps the process of a node that has left alive, as a server, until the faults end.
 func (a *agentDriver) idleAfterShutdown() {
 	w := a.p.h.w
@@ -69,12 +58,19 @@ func (a *agentDriver) idleAfterShutdown() {
 	w.at(w.plan.Until, tagBoot, func() { a.p.h.kill(w.upTo(second)) })
 }
 
-// checkShutdownOrder checks that no later child is running when a child is asked to stop (P4).
-func (w *World) checkShutdownOrder(l *life) {
+// checkShutdownOrder checks that no later child is running when a child is asked to stop (P4). A stop
+// that outlasts the shutdown's time ends that order, but must leave the remaining children time to stop.
+func (w *World) checkShutdownOrder(l *life, timeout int64) {
 	if l.key.Supervisor != shutdownTree || w.calm {
 		return
 	}
 	w.stats.ShutdownStops++
+	if w.plan.Survivors {
+		if timeout < second/2 {
+			w.fail("I6", "the shutdown leaves %s on %s only %d ns to stop", l.key, l.h.name, timeout)
+		}
+		return
+	}
 	others, _ := w.ledger.siblings(l)
 	for _, o := range others {
 		if o.key.Child > l.key.Child {

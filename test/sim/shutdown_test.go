@@ -15,8 +15,9 @@ func shutdownWithSurvivors(p *Plan) {
 
 func TestShutdownKeepsStopOrder(t *testing.T) { searchShutdowns(t, roughShutdown) }
 
-// Unless the leader ends the wait, the nodes run out of time and stop their children out of order.
-func TestWaitForSurvivorsKeepsStopOrder(t *testing.T) { searchShutdowns(t, shutdownWithSurvivors) }
+func TestEndlessSurvivorLeavesOtherChildrenTimeToStop(t *testing.T) {
+	searchShutdowns(t, shutdownWithSurvivors)
+}
 
 func searchShutdowns(t *testing.T, tune func(*Plan)) {
 	o := Options{Tune: tune}

@@ -59,8 +59,6 @@ func (c *command) restoreVolumes(ctx context.Context, q supervisor.RestoreReques
 	plan, err := session.Fetch(ctx, c.Session, session.With((*api.Client).RestoreVolumes, q))
 	if err != nil {
 		return err
-	} else if len(plan.Volumes) == 0 {
-		return c.PrintResult(plan, "nothing to restore: no volume in the repository lacks a usable copy")
 	}
 	say := func(format string, args ...any) {
 		fmt.Fprintln(c.Err, eventline.Printable(fmt.Sprintf(format, args...)))
@@ -76,6 +74,9 @@ func (c *command) restoreVolumes(ctx context.Context, q supervisor.RestoreReques
 	}
 	for _, warning := range plan.Warnings {
 		say("warning: %s", warning)
+	}
+	if len(plan.Volumes) == 0 {
+		return c.PrintResult(plan, "nothing to restore: no volume in the repository lacks a usable copy")
 	}
 	if !yes {
 		fmt.Fprint(c.Err, "The restored data lacks all later writes. Type yes to continue: ")

@@ -63,7 +63,7 @@ func (c *command) tryHostPath(ctx context.Context, trial applied, service, sourc
 	if err != nil {
 		return "", err
 	}
-	trial.manifest.part, err = withOneHostPath(trial.manifest.body(), service, source)
+	trial.manifest.part, err = withOneHostPath(trial.manifest.body(), trial.Images, service, source)
 	if err != nil {
 		return "", err
 	}
@@ -72,8 +72,14 @@ func (c *command) tryHostPath(ctx context.Context, trial applied, service, sourc
 	return trial.Refused, err
 }
 
-// withOneHostPath removes all host paths from the manifest of a project, except for one of one service.
-func withOneHostPath(body []byte, service, source string) ([]byte, error) {
+// withOneHostPath removes all host paths from the manifest of a project, except for one of one service. It
+// also replaces each tag by an image that the refused dry run has pulled, so that no node asks the registry again.
+func withOneHostPath(body []byte, pulled []supervisor.ResolvedImage, service, source string) ([]byte, error) {
+	pins := map[string]supervisor.Image{}
+	for _, resolved := range pulled {
+		tag, _, _ := strings.Cut(string(resolved.Image), "@")
+		pins[tag] = resolved.Image
+	}
 	var spec map[string]any
 	if err := json.Unmarshal(body, &spec); err != nil {
 		return nil, err
@@ -81,6 +87,9 @@ func withOneHostPath(body []byte, service, source string) ([]byte, error) {
 	children, _ := spec["children"].([]any)
 	for _, item := range children {
 		child, _ := item.(map[string]any)
+		if pinned, ok := pins[fmt.Sprint(child["image"])]; ok {
+			child["image"] = pinned
+		}
 		if mounts, ok := child["volumes"].([]any); ok {
 			child["volumes"] = slices.DeleteFunc(mounts, func(mount any) bool {
 				path := supervisor.ParseMount(fmt.Sprint(mount)).HostPath

@@ -177,14 +177,22 @@ func (f follower) start(ctx context.Context) (stop func()) {
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		shown := ""
+		stops := stopWatch{explained: map[supervisor.Key]bool{}}
 		for poll.Sleep(ctx, f.delay); ctx.Err() == nil; poll.Sleep(ctx, progressInterval) {
 			s, w, err := f.read(ctx)
 			if err != nil {
 				continue
 			}
-			if text := f.progress(s, w); text != "" && text != shown && !f.sess.JSON() {
+			text := f.progress(s, w)
+			if text == "" || f.sess.JSON() {
+				continue
+			}
+			if text != shown {
 				f.sess.Notef("%s\n", text)
 				shown = text
+			}
+			if explanation := stops.explain(ctx, f.sess, w); explanation != "" {
+				f.sess.Notef("%s\n", explanation)
 			}
 		}
 	})

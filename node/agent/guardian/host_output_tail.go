@@ -16,13 +16,16 @@ const excerptLines, excerptBytes = 50, 16 << 10
 // the limit cuts.
 type outputTail struct {
 	text []byte
-	cut  bool // text may lack the beginning of the output
-	mask secret.Mask
+	// partial is the length of the start of text that may hold the rest of a secret, which the mask would not recognize.
+	partial int
+	mask    secret.Mask
 }
 
 func (t *outputTail) add(p []byte) {
 	keep := excerptBytes + t.mask.Longest()
-	t.cut = t.cut || len(t.text)+len(p) > keep
+	if len(t.text)+len(p) > keep {
+		t.partial = t.mask.Longest()
+	}
 	t.text = lastBytes(append(t.text, lastBytes(p, keep)...), keep)
 }
 
@@ -32,15 +35,15 @@ func lastBytes(p []byte, n int) []byte { return p[max(0, len(p)-n):] }
 func (t *outputTail) save() []byte { return lastBytes(t.text, fsm.MaxWords+t.mask.Longest()) }
 
 func (t *outputTail) restore(saved []byte) {
-	t.text, t.cut = saved, len(saved) >= fsm.MaxWords
+	t.text = saved
+	if len(saved) >= fsm.MaxWords {
+		t.partial = len(saved)
+	}
 }
 
 // excerpt returns the last lines, without secrets.
 func (t *outputTail) excerpt() string {
-	start := 0
-	if t.cut { // the rest of a secret would not be recognized
-		start = min(t.mask.Longest(), len(t.text))
-	}
+	start := min(t.partial, t.mask.Longest(), len(t.text))
 	text := string(lastBytes(t.mask.From(t.text, start), excerptBytes))
 	text = strings.ReplaceAll(strings.ToValidUTF8(text, "\uFFFD"), "\r\n", "\n")
 	lines := strings.Split(strings.TrimRight(text, "\r\n"), "\n")

@@ -144,7 +144,7 @@ func TestKillOfSurvivorsKeepsTheExitOfTheMainProcess(t *testing.T) {
 		"infinity": {-1, func(*launched) {}},
 		"now":      {time.Hour, func(l *launched) { l.stopMain(0) }},
 		"kill":     {time.Hour, func(l *launched) { l.Kill(agent.Kill{Key: l.spawn.Key, Inc: l.spawn.Inc}) }},
-		"shutdown": {time.Hour, func(l *launched) { l.EndWait(lease.Held{Key: l.spawn.Key, Inc: l.spawn.Inc}) }},
+		"EndWait":  {time.Hour, func(l *launched) { l.EndWait(lease.Held{Key: l.spawn.Key, Inc: l.spawn.Inc}) }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, func(c *Config) { c.survivorWait = time.Millisecond })

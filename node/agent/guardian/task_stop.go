@@ -18,7 +18,7 @@ type stopState struct {
 	requested bool          // Stop was called
 	timeout   int64         // in ns; 0 kills at once, and -1 never does
 	deadline  agent.Instant // when the command is killed, unless killDeadline finds an extension
-	endsWait  bool          // a shutdown has no time for the survivors of the main process
+	endsWait  bool          // EndWait was called
 
 	begun     bool        // the event loop has acted on the request
 	signalled bool        // the stop signal was sent

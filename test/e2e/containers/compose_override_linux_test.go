@@ -3,6 +3,9 @@
 package containers
 
 import (
+	"fmt"
+	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -61,3 +64,61 @@ func TestOverrideKeepsAPathThatOneNodeAllows(t *testing.T) {
 		t.Errorf("the override replaces a path that n2 allows:\n%s", out)
 	}
 }
+
+// A refusal is examined with one dry run for each host path. These must not reach the registry or Podman.
+func TestRequestsOfAProjectGrowNoFasterThanTheProject(t *testing.T) {
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	podmanCalls := s.recordCalls()
+	s.Push("v1", "shop/web:1", "")
+	const images = 10
+	s.RunOn("builder", fmt.Sprintf("for i in $(seq %d); do podman push -q v1 %s/shop/web:v$i; done", images, registry))
+	h := s.startHosts(1)
+	h.Await("grep -q secret calls") // the sweep with which the node starts
+
+	type cost struct{ registry, podman, api int }
+	measure := func(services int, hostPaths [2]string, run func(string, ...string) string) cost {
+		project := "services:\n"
+		for i := 1; i <= services; i++ {
+			project += fmt.Sprintf("  app%d: {image: '%s/shop/web:v%[1]d', volumes: ['%[3]s:/a:ro', '%[4]s:/b:ro']}\n", i, registry, hostPaths[0], hostPaths[1])
+		}
+		s.Write("shop/compose.yaml", project)
+		registryBefore, apiBefore := s.RegistryRequests(), h.dryRuns()
+		podmanCalls()
+		run("supnode apply --dry-run shop/compose.yaml")
+		_, calls := podmanCalls()
+		return cost{s.RegistryRequests() - registryBefore, calls, h.dryRuns() - apiBefore}
+	}
+	allowed, forbidden := [2]string{"/usr", s.Path("volumes/trace")}, [2]string{"/var", "/var/lib"}
+	measure(images, allowed, h.Run) // downloads the layers
+	accepted, acceptedLarge := measure(1, allowed, h.Run), measure(images, allowed, h.Run)
+	refused, refusedLarge := measure(1, forbidden, h.Refuses), measure(images, forbidden, h.Refuses)
+	t.Logf("accepted: %+v and %+v; refused: %+v and %+v", accepted, acceptedLarge, refused, refusedLarge)
+
+	for _, pair := range [][2]cost{{accepted, acceptedLarge}, {refused, refusedLarge}} {
+		small, large := pair[0], pair[1]
+		if large.registry > images*small.registry || large.podman > images*small.podman || large.api > images*small.api {
+			t.Errorf("one service costs %+v, but %d cost %+v", small, images, large)
+		}
+	}
+	if refusedLarge.registry > acceptedLarge.registry || refusedLarge.podman > acceptedLarge.podman {
+		t.Errorf("a refused project costs %+v, and an accepted one %+v", refusedLarge, acceptedLarge)
+	}
+}
+
+// dryRuns returns the number of manifests that n1 has been sent.
+func (h *hosts) dryRuns() int {
+	h.Helper()
+	metrics, err := harness.Get(h.Node("n1").Admin + "/metrics")
+	h.Must(err)
+	total := 0
+	for _, match := range applyRequests.FindAllStringSubmatch(metrics, -1) {
+		n, _ := strconv.Atoi(match[1]) // the pattern admits only digits
+		total += n
+	}
+	return total
+}
+
+var applyRequests = regexp.MustCompile(`supnode_http_requests_total\{route="PUT /v1/supervisors/.* (\d+)`)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/platform/volumes"
@@ -60,23 +61,8 @@ func (p *planner) plan(s *fsm.State) error {
 		if err := p.addGroup(s, q.Volume); err != nil {
 			return err
 		}
-	} else {
-		var skipped []error
-		tried := map[string]bool{nameOf(fsm.StateBackup): true}
-		for _, a := range p.catalog.of("") {
-			if k := keyOf(a.Name); !tried[a.Name] && !p.includes(k) && !p.isUsable(k) {
-				tried[a.Name] = true
-				if v := s.Volume(k); v.Copy == "" && v.Version != 0 {
-					p.warn("volume %s was deleted and is left out; to get it back, run `supnode volumes restore %[1]s`", k)
-				} else if err := p.addLost(s, k); err != nil {
-					skipped = append(skipped, err)
-					p.warn("volume %s is left out: %s", k, err)
-				}
-			}
-		}
-		if len(p.Volumes) == 0 && len(skipped) > 0 {
-			return errors.Join(skipped...)
-		}
+	} else if err := p.addAll(s); err != nil {
+		return err
 	}
 	slices.SortFunc(p.Volumes, func(a, b sup.RestoredVolume) int { return cmp.Compare(a.Backup.Name, b.Backup.Name) })
 	sum := sha256.New()
@@ -90,6 +76,41 @@ func (p *planner) plan(s *fsm.State) error {
 	}
 	p.ID = fmt.Sprintf("%.8x", sum.Sum(nil))
 	return p.planChildren(s)
+}
+
+// addAll adds each volume that has a backup and no usable copy, and names all others.
+func (p *planner) addAll(s *fsm.State) error {
+	failed := false
+	tried := map[string]bool{nameOf(fsm.StateBackup): true}
+	for _, a := range p.catalog.of("") {
+		if k := keyOf(a.Name); !tried[a.Name] && !p.includes(k) && !p.isUsable(k) {
+			tried[a.Name] = true
+			if v := s.Volume(k); v.Copy == "" && v.Version != 0 {
+				p.warn("volume %s was deleted and is left out; to get it back, run `supnode volumes restore %[1]s`", k)
+			} else if err := p.addLost(s, k); err != nil {
+				failed = true
+				p.warn("volume %s is left out: %s", k, err)
+			}
+		}
+	}
+	var usable []string
+	for _, v := range s.Volumes("") {
+		switch {
+		case v.Copy == "" || tried[v.Key.String()] || p.includes(v.Key):
+		case p.isUsable(v.Key):
+			usable = append(usable, v.Key.String())
+		default:
+			p.warn("volume %s is left out: it has no backup, so keep the disk of %s; to give up its data, "+
+				"stop its children and run `supnode volumes rm %[1]s --yes`", v.Key, v.Node)
+		}
+	}
+	if len(usable) > 0 {
+		p.warn("these volumes have a usable copy and are left out: %s", strings.Join(usable, ", "))
+	}
+	if failed && len(p.Volumes) == 0 {
+		return errors.New(strings.Join(p.Warnings, "\n"))
+	}
+	return nil
 }
 
 // planChildren decides which children are stopped and started, in place of any earlier decision.
@@ -160,12 +181,17 @@ func (p *planner) addGroup(s *fsm.State, name string) error {
 			p.blocked = true
 			p.warn("the children also need volume %s, which is on %s; run `supnode volumes move %[1]s %[3]s`", other, v.Node, node)
 		default:
+			hasBackups := len(p.catalog.of(other.String())) > 0
 			if a, err := p.catalog.newest(other.String(), limit); err == nil {
 				p.addRun(a, node)
 			} else if v.Copy != "" {
 				p.blocked = true
-				p.warn("the children also need volume %s; restore it, or let it start empty with `supnode volumes rm %[1]s --yes`", other)
-			} else if len(p.catalog.of(other.String())) > 0 { // the children would create it empty
+				remedy := "it has no backup, so bring back its node"
+				if hasBackups {
+					remedy = "restore it"
+				}
+				p.warn("the children also need volume %s; %s, or let it start empty with `supnode volumes rm %[1]s --yes`", other, remedy)
+			} else if hasBackups { // the children would create it empty
 				p.Volumes = p.Volumes[:before]
 				return err
 			}

@@ -185,3 +185,18 @@ func TestRestoreNamesTheJobsThatRanSinceItsBackup(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreOfAllNamesEachVolumeThatItSkips(t *testing.T) {
+	w := newWorld(t, "db pgdata", "web media", "cache dump")
+	w.bind("shop/media", "n1", "a")
+	w.bind("shop/dump", "n1", "b")
+	intact := sup.VolumeInfo{Supervisor: "shop", Name: "dump", Node: "n1", Copy: "b", Copies: []sup.VolumeCopy{{ID: "b", Node: "n1"}}}
+	for _, backups := range [][]snapshot{saved(1, "c", "shop/pgdata"), nil} {
+		p := &planner{request: sup.RestoreRequest{All: true, Node: "n1"}, catalog: newCatalog(backups), volumes: []sup.VolumeInfo{intact}}
+		err := p.plan(w.State)
+		got := fmt.Sprint(p.Warnings)
+		if err != nil || !strings.Contains(got, "shop/media is left out: it has no backup") || !strings.Contains(got, "are left out: shop/dump") {
+			t.Errorf("got %s, %v", got, err)
+		}
+	}
+}

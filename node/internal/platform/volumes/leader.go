@@ -252,7 +252,7 @@ func (c *census) decide(s *fsm.State, q openRequest) (reply openReply, err error
 			return reply, conflict("%s", why)
 		}
 		if v.Node == q.Node && v.Copy != "" && c.lacks(v) { // a commit would fail the import that replaces the copy
-			return reply, conflict("volume %s: %s; mount its disk, or replace it with `supnode volumes import`", k, c.describe(v, nil).Problem)
+			return reply, conflict("volume %s: %s; mount its disk, or replace it with `supnode volumes import`", k, c.describe(s, v, nil).Problem)
 		}
 		if v.Copy != "" {
 			reply.Bound = append(reply.Bound, v)
@@ -330,7 +330,7 @@ func (l leader) listVolumes(ctx context.Context, q listRequest) (list []sup.Volu
 			users = map[sup.Key][]fsm.VolumeUser{q.Only: users[q.Only]}
 		}
 		for k := range users {
-			list = append(list, c.describe(s.Volume(k), users[k]))
+			list = append(list, c.describe(s, s.Volume(k), users[k]))
 		}
 	})
 	slices.SortFunc(list, func(a, b sup.VolumeInfo) int {
@@ -339,7 +339,7 @@ func (l leader) listVolumes(ctx context.Context, q listRequest) (list []sup.Volu
 	return list, nil
 }
 
-func (c *census) describe(v fsm.Volume, users []fsm.VolumeUser) sup.VolumeInfo {
+func (c *census) describe(s *fsm.State, v fsm.Volume, users []fsm.VolumeUser) sup.VolumeInfo {
 	info := sup.VolumeInfo{
 		Supervisor: v.Key.Supervisor, Name: v.Key.Child, Node: v.Node, Copy: v.Copy, Version: v.Version,
 		Copies: c.copies[v.Key], Problem: c.ambiguity(v), LastUsed: timeOf(v.Used),
@@ -349,11 +349,13 @@ func (c *census) describe(v fsm.Volume, users []fsm.VolumeUser) sup.VolumeInfo {
 			info.Users = append(info.Users, u.Key.String())
 		}
 	}
-	strayed := slices.IndexFunc(c.strays[v.Key], func(s stray) bool { return s.ID == v.Copy })
+	strayed := slices.IndexFunc(c.strays[v.Key], func(found stray) bool { return found.ID == v.Copy })
 	switch {
 	case info.Problem != "" || v.Copy == "" || findCopy(info, v.Copy) != nil:
 	case strayed >= 0:
 		info.Problem = fmt.Sprintf("node %s does not provide its copy, but %s", v.Node, c.strays[v.Key][strayed])
+	case !c.answered[v.Node] && s.Backup(v.Key).Last == 0:
+		info.Problem = fmt.Sprintf("node %s is down or does not answer; keep its disk, because the cluster knows no backup of the volume", v.Node)
 	case !c.answered[v.Node]:
 		info.Problem = fmt.Sprintf("node %s is down or does not answer; if its disk is lost, run `supnode volumes restore %s --node NODE`", v.Node, v.Key)
 	default:

@@ -13,9 +13,8 @@ END
 supnode apply --watch 0 apps.yaml
 await 'test -e worker.up -a -e db.up -a -e stubborn.up'
 
-# The database on n1 needs the time of the stubborn helper on n2, but not that of the other app's worker.
+# The database on n1 follows a helper on n2 that never exits. It must still get time to save, and so must the other app's worker.
 kill "${nodes[@]}"
 wait "${nodes[@]}"
 test -e saved -a -e finished
 grep 'killed leftover' n2.log | has shop/stubborn
-exits 1 grep 'nearly over' n1.log
