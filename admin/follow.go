@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/supnode/supnode/internal/inplace"
@@ -39,6 +40,7 @@ type followers struct {
 	places       chan struct{} // semaphore
 	heartbeat    time.Duration
 	writeTimeout time.Duration
+	warnedAt     atomic.Int64 // in Unix seconds
 }
 
 func newFollowers() *followers {
@@ -52,6 +54,12 @@ func (f *followers) enter() *sup.Problem {
 	default:
 		return &sup.Problem{Code: sup.CodeBusy, Bound: MaxFollowers, Detail: fmt.Sprintf("this node is already serving %d streams", MaxFollowers)}
 	}
+}
+
+// isWarningDue reports true at most once a minute.
+func (f *followers) isWarningDue() bool {
+	last, now := f.warnedAt.Load(), time.Now().Unix()
+	return now-last >= 60 && f.warnedAt.CompareAndSwap(last, now)
 }
 
 func (f *followers) leave() { <-f.places }
@@ -126,6 +134,9 @@ func (a *api) stream(w http.ResponseWriter, r *http.Request) {
 	since, p := resumeAfter(r)
 	if p == nil {
 		p = a.followers.enter()
+		if p != nil && a.followers.isWarningDue() { // a browser retries in silence
+			a.log.Warn("refusing streams of events; use another node, or close some dashboards", "reason", p.Detail)
+		}
 	}
 	if p != nil {
 		refuseStream(w, r, p)

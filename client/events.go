@@ -23,18 +23,28 @@ func (c *Client) LastEvent(ctx context.Context) (uint64, error) {
 // Follow calls f for each event after since, in order and exactly once, until ctx is done or f
 // returns an error. A since of 0 starts at the oldest retained event. If the connection breaks,
 // Follow resumes on any node, for as long as that takes. To resume after a restart of the program,
-// pass the ID of the last event handled.
+// pass the ID of the last event handled. While all nodes are at their limit of streams, Follow waits, and
+// warns through slog.Default.
 //
 // If the events after since are no longer retained, the error is a *supervisor.EventsCompactedError.
 // Follow also fails if the token is rejected or no address has a trusted certificate.
 func (c *Client) Follow(ctx context.Context, since uint64, f func(supervisor.Event) error) error {
+	warned := false
+	warnIfBusy := func(err error) (retry bool) {
+		if errors.As(err, new(*supervisor.BusyError)) && !warned {
+			warned = true
+			slog.Warn("supnode event subscription gets no events until a node has room for its stream", "error", err)
+		}
+		return true
+	}
 	return c.FollowJSON(ctx, since, func(id uint64, raw json.RawMessage) error {
+		warned = false
 		var e supervisor.Event
 		if err := json.Unmarshal(raw, &e); err != nil {
 			return fmt.Errorf("decode event %d: %w", id, err)
 		}
 		return f(e)
-	}, nil)
+	}, warnIfBusy)
 }
 
 // FollowJSON is like Follow, but passes each event as the node sent it. If retry is not nil, it is

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -75,12 +77,11 @@ func (n *Node) eventsAfter(ctx context.Context, since uint64) ([]sup.Event, erro
 	for {
 		var a Answer
 		var err error
-		s := n.server()
+		s := n.currentServer()
 		if s != nil {
 			a, err = s.answer(q)
 		} else {
-			q.Wait = MaxWait
-			a, err = n.readStale(ctx, q)
+			a, err = n.pollEvents(ctx, q)
 			if errors.As(err, new(*sup.NoLeaderError)) || errors.As(err, new(*sup.BusyError)) {
 				if err := n.life.Sleep(ctx, followAgain); err != nil {
 					return nil, err
@@ -95,7 +96,7 @@ func (n *Node) eventsAfter(ctx context.Context, since uint64) ([]sup.Event, erro
 			return a.Events, err
 		}
 		moved := n.events.After(since)
-		if s == nil || moved == nil || n.server() != s { // a removal may have preceded After
+		if s == nil || moved == nil || n.currentServer() != s { // a removal or a stall may have preceded After
 			continue
 		}
 		select {
@@ -107,6 +108,35 @@ func (n *Node) eventsAfter(ctx context.Context, since uint64) ([]sup.Event, erro
 		}
 	}
 }
+
+// pollEvents asks another server for events. The subscriptions of a node share their calls, and only those that
+// have caught up use the long poll, whose limit applies to each node separately.
+func (n *Node) pollEvents(ctx context.Context, q Query) (Answer, error) {
+	q.Wait = MaxWait
+	if rpc.ClientOf(ctx) != nil { // the answer depends on the client's role
+		return n.readStale(ctx, q)
+	}
+	a, err := n.eventPolls.Do(ctx, q.Since, func(ctx context.Context) (Answer, error) {
+		if q.Since < n.newestPolled.Load() {
+			q.Wait = followAgain // the server may lag behind the last one
+		} else {
+			ctx = context.WithValue(ctx, sharedPollKey{}, true)
+		}
+		a, err := n.readStale(ctx, q)
+		if err == nil {
+			n.newestPolled.Store(a.LastEvent)
+		}
+		return a, err
+	})
+	a.Events = slices.Clone(a.Events)
+	for i, e := range a.Events { // a subscriber may change its event
+		a.Events[i].AffectedChildren = slices.Clone(e.AffectedChildren)
+	}
+	return a, err
+}
+
+// sharedPollKey marks the context of a read that may use methodEvents.
+type sharedPollKey struct{}
 
 // eachEvent calls f for the local events after since and returns the newest ID. It does not block
 // Apply while f runs.

@@ -118,6 +118,9 @@ func (n *Node) networkWarning() string {
 		warnings = append(warnings, fmt.Sprintf("the leader is only reachable through %s", relay))
 	}
 	if advice := n.peers.SlowNetworkAdvice(); advice != "" {
+		if cause := n.load.Read().Cause(); cause != "" {
+			advice += "; this node is slow itself: " + cause
+		}
 		warnings = append(warnings, advice)
 	}
 	return strings.Join(warnings, "; ")
@@ -140,15 +143,23 @@ func (n *Node) Leader() sup.NodeName { return n.router.LeaderName() }
 
 // awaitEvents waits up to d for the local replica to have an event after since.
 func (n *Node) awaitEvents(ctx context.Context, since uint64, d time.Duration) error {
+	if n.events.Last() > since { // a reader that repeats a refused query thus gets its events
+		return nil
+	}
 	if !n.events.Acquire(MaxWatchers) {
 		return &sup.Problem{Code: sup.CodeBusy, Node: n.cfg.Name, Bound: MaxWatchers, Detail: "too many clients are waiting for events on this node"}
 	}
 	defer n.events.Release()
+	return n.awaitEventsWithoutSlot(ctx, since, d)
+}
+
+// awaitEventsWithoutSlot is awaitEvents for a caller that limits its waits by itself.
+func (n *Node) awaitEventsWithoutSlot(ctx context.Context, since uint64, d time.Duration) error {
 	enough := time.NewTimer(min(d, MaxWait))
 	defer enough.Stop()
 	for {
 		moved := n.events.After(since)
-		if moved == nil || n.server() == nil { // a removed server gets no further event
+		if moved == nil || n.currentServer() == nil { // a removed or stalled server gets no further event
 			return nil
 		}
 		select {

@@ -37,8 +37,10 @@ import (
 	"github.com/supnode/supnode/node/internal/consensus/replica"
 	"github.com/supnode/supnode/node/internal/consensus/view"
 	"github.com/supnode/supnode/node/internal/consensus/wakeup"
+	"github.com/supnode/supnode/node/internal/eventpoll"
 	"github.com/supnode/supnode/node/internal/lifetime"
 	"github.com/supnode/supnode/node/internal/localtext"
+	"github.com/supnode/supnode/node/internal/overload"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/routing"
 	"github.com/supnode/supnode/rpc"
@@ -85,8 +87,12 @@ type Node struct {
 
 	services
 	noticeHolder
+	load     *overload.Monitor
 	atLeader leaderMethods
 	restarts restartSlot
+
+	eventPolls   eventpoll.Group[Answer]
+	newestPolled atomic.Uint64 // the newest event of the server that has answered last
 
 	roleMu     bubble.Mutex           // serializes role changes and shutdown
 	serving    atomic.Pointer[server] // nil on an agent
@@ -111,6 +117,7 @@ type server struct {
 	source   *view.Source
 
 	applies atomic.Uint64 // number of applied entries
+	stalled atomic.Bool   // a write hangs while another server leads, so the replica stands still
 
 	ctx    context.Context // canceled at shutdown or retirement
 	cancel context.CancelFunc

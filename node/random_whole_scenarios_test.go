@@ -135,7 +135,7 @@ func (w *whole) storm() {
 }
 
 // lastingFaults breaks each server in turn, and judges the service of all other nodes before it repairs the server.
-// Exempt are the clients of that server, the children that must run on it, and joins, which need all voters (B3).
+// Exempt are joins, which need all voters (B3), and the clients and children of that server, unless only its disk hangs.
 func (w *whole) lastingFaults() {
 	c := w.randomCluster
 	for _, h := range w.serverHosts() {
@@ -143,7 +143,11 @@ func (w *whole) lastingFaults() {
 		w.keepingLeases(h, func() {
 			w.breakHost(h, fault)
 			time.Sleep(2 * w.ttl) // for an election, the server's lease and its fencing
-			w.expectService(w.except(h))
+			if fault == diskHangs {
+				w.expectService(w.hosts)
+			} else {
+				w.expectService(w.except(h))
+			}
 			if removed {
 				w.expectServed("its removal", pick(c, w.except(h)...), func(ctx context.Context, p *process) error {
 					return p.node.Load().RemoveServer(ctx, h.name)

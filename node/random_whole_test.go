@@ -76,11 +76,12 @@ const (
 	allKilled          outcome = "all nodes are killed at once"
 	servedWithoutOne   outcome = "the other nodes serve every workload"
 	jobOutlastedStop   outcome = "a function finishes its job in a graceful stop"
+	manySubscribers    outcome = "a node has more subscriptions than MaxWatchers"
 )
 
 var outcomes = []outcome{
 	redelivered, keyedCallRetried, electionDuringJoin, serverReplaced, removedWhileDown, rolledBack, applyReverted, drainFinished, servedWithoutOne,
-	jobOutlastedStop,
+	jobOutlastedStop, manySubscribers,
 	"Installed remote snapshot", "promoting server to voter", "continuing as an agent", "lease lapsed",
 	allKilled, "starting election for leadership transfer", "another server has a higher term", "using a relay",
 }
@@ -115,7 +116,7 @@ type workload struct {
 
 func newWhole(seed uint64) *whole {
 	w := &whole{seed: seed, scenario: scenarios[seed%uint64(len(scenarios))]}
-	w.workloads = []workload{w.tree(), w.bank(), w.casts(), w.monitors(), w.names(), w.events(), w.staleReads(), w.functions()}
+	w.workloads = []workload{w.tree(), w.bank(), w.casts(), w.monitors(), w.names(), w.events(), w.subscribers(), w.staleReads(), w.functions()}
 	return w
 }
 

@@ -276,6 +276,41 @@ func (w *whole) events() workload {
 	}
 }
 
+// subscribers sometimes has more subscriptions on a node than a server admits waiting queries. Each must get the
+// next event.
+func (w *whole) subscribers() workload {
+	return workload{name: "subscribers", use: func(ctx context.Context, p *process) error {
+		n, count := p.node.Load(), 2
+		if w.chance(0.2) {
+			count = MaxWatchers + 10
+			w.note("%s", manySubscribers)
+		}
+		since, err := n.LastEvent(ctx)
+		if err != nil {
+			return err
+		}
+		errNotified, results := errors.New("notified"), make(chan error, count)
+		for range count {
+			go func() {
+				results <- n.Follow(ctx, since, func(e sup.Event) error {
+					if e.ID != since+1 {
+						w.fail("a subscriber of %s got event %d after %d", p.name, e.ID, since)
+					}
+					return errNotified
+				})
+			}()
+		}
+		time.Sleep(100 * time.Millisecond) // so that they wait
+		err = withChild(ctx, n, func(actor.Ref) error { return nil })
+		for range count {
+			if result := <-results; result != errNotified {
+				err = result
+			}
+		}
+		return err
+	}}
+}
+
 // staleReads checks that a stale read reaches the index of an earlier linearizable one.
 func (w *whole) staleReads() workload {
 	return workload{name: "stale reads", use: func(ctx context.Context, p *process) error {

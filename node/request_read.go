@@ -17,7 +17,7 @@ import (
 
 // Read runs a query. Reads are linearizable unless Query.Stale is set, in which case a server reads
 // its own replica and an agent asks a server. So does a server that has not caught up, instead of
-// returning a list of workloads or "not found". The caller owns the answer. Errors are
+// returning a list of workloads or "not found", and one whose disk hangs. The caller owns the answer. Errors are
 // *supervisor.Problem or the context's error.
 func (n *Node) Read(ctx context.Context, q Query) (Answer, error) {
 	a, err := n.read(ctx, q)
@@ -53,7 +53,7 @@ func (a adapter) Child(ctx context.Context, k sup.Key, name string, stale bool) 
 // readStale asks the local replica, and then other servers.
 func (n *Node) readStale(ctx context.Context, q Query) (Answer, error) {
 	var unanswered error = &sup.Problem{Code: sup.CodeNoLeader, Node: n.cfg.Name, Detail: "this agent cannot reach any server"}
-	if s := n.server(); s != nil {
+	if s := n.currentServer(); s != nil {
 		a, err := s.readReplica(ctx, q)
 		if !hasCode(err, sup.CodeNoLeader) {
 			return a, err
@@ -64,6 +64,9 @@ func (n *Node) readStale(ctx context.Context, q Query) (Answer, error) {
 	for { // a wait for events may outlast the choice of a server
 		q.Wait = max(time.Until(end), 0)
 		a, err := n.readElsewhere(ctx, q, unanswered)
+		if s := n.server(); s != nil && s.stalled.Load() && q.Wait == 0 && hasCode(err, sup.CodeNoLeader) {
+			return s.answerFromReplica(ctx, q) // an old answer is better than none
+		}
 		if err != nil || q.Kind != QueryEvents || a.LastEvent > q.Since || !time.Now().Before(end) {
 			return a, err
 		}
@@ -149,6 +152,12 @@ func (n *Node) readCandidates(first sup.NodeName) (servers []peers.Server) {
 func (n *Node) readAt(ctx context.Context, s peers.Server, q Query) (a Answer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, n.port.Timeout(staleReadTimeout)+q.Wait)
 	defer cancel()
+	if ctx.Value(sharedPollKey{}) != nil {
+		err = n.port.Call(ctx, s.Addr, s.Name, methodEvents, q, &a)
+		if !peers.IsUnsupported(err) {
+			return a, err
+		}
+	}
 	err = n.port.Call(ctx, s.Addr, s.Name, methodRead, q, &a)
 	return a, err
 }

@@ -115,14 +115,23 @@ func (s *server) readAboutCluster(ctx context.Context, q Query) (Answer, error) 
 // view usually learns of a change a moment before the replica does.
 const catchUpWait = 250 * time.Millisecond
 
-// readReplica answers from this node's replica. A replica that is known to be behind reports what it has,
-// but does not claim that anything is absent.
+// readReplica answers a stale query, unless the replica stands still.
 func (s *server) readReplica(ctx context.Context, q Query) (Answer, error) {
 	if q.Kind == QueryEvents && q.Wait > 0 {
 		if err := s.node.awaitEvents(ctx, q.Since, q.Wait); err != nil {
 			return Answer{}, err
 		}
 	}
+	if s.stalled.Load() {
+		return Answer{}, &sup.Problem{Code: sup.CodeNoLeader, Node: s.node.cfg.Name,
+			Detail: fmt.Sprintf("the disk of server %s hangs, so its state is out of date", s.node.cfg.Name)}
+	}
+	return s.answerFromReplica(ctx, q)
+}
+
+// answerFromReplica answers from this node's replica. A replica that is known to be behind reports what it has,
+// but does not claim that anything is absent.
+func (s *server) answerFromReplica(ctx context.Context, q Query) (Answer, error) {
 	a, err := s.answer(q)
 	if !claimsAbsence(q, err) {
 		return a, err

@@ -37,13 +37,6 @@ func (a adapter) Problems(ctx context.Context) (all []service.Problem, err error
 	return all, err
 }
 
-func (a adapter) StateRevision() uint64 {
-	if s := a.server(); s != nil {
-		return s.applies.Load() + 1
-	}
-	return 0
-}
-
 func (a adapter) Suspect(name sup.NodeName) {
 	if s := a.server(); s != nil {
 		s.election.Suspect(name)

@@ -30,6 +30,7 @@ import (
 	"github.com/supnode/supnode/node/internal/actors/locator"
 	"github.com/supnode/supnode/node/internal/actors/monitor"
 	"github.com/supnode/supnode/node/internal/localtext"
+	"github.com/supnode/supnode/node/internal/overload"
 	"github.com/supnode/supnode/node/internal/platform/ports"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -160,7 +161,7 @@ func (n *Node) startAgent(h *inplace.Handover) (err error) {
 
 // runAgent runs the agent and shuts the node down if it fails.
 func (n *Node) runAgent(ctx context.Context) {
-	err := n.agent.Run(ctx)
+	err := n.agent.Run(overload.With(ctx, n.load))
 	var rejected *agent.RejectedError
 	switch {
 	case errors.As(err, &rejected) && rejected.Copy:
@@ -208,7 +209,7 @@ func (n *Node) useBehaviors() {
 
 // newCourier creates the message transport. useBehaviors connects it to the actors and the port.
 func (n *Node) newCourier() {
-	n.locator = locator.New(adapter{n}, n.peers.Book, &n.events, n.life)
+	n.locator = locator.New(locatorNode{adapter{n}}, n.peers.Book, &n.events, n.life)
 	n.courier = courier.New(courier.Config{
 		Node: n.cfg.Name, Port: n.port, Directory: courierDirectory{n.locator, n.pauses},
 		Logger: n.log.Named("messages"),

@@ -68,6 +68,7 @@ func (n *Node) registerHandlers() {
 	n.atLeader.permit.Serve()
 	n.atLeader.problems.Serve()
 	service.Handle(n.host, methodRead, n.readAccess(), n.serveRead) // any server answers a stale read
+	service.HandleLongPoll(n.host, methodEvents, service.Role(sup.RoleViewer), n.serveEvents)
 	service.Handle(n.host, methodProblems, service.Role(sup.RoleViewer), func(ctx context.Context, _ sup.NodeName, _ struct{}) ([]NodeProblem, error) {
 		return n.localProblems(ctx), nil
 	})
@@ -139,6 +140,14 @@ func (n *Node) serveRead(ctx context.Context, from sup.NodeName, q Query) (any, 
 		a.Discreet()
 	}
 	return a, err
+}
+
+// serveEvents answers the long poll of another node's subscriptions.
+func (n *Node) serveEvents(ctx context.Context, from sup.NodeName, q Query) (any, error) {
+	if err := n.awaitEventsWithoutSlot(ctx, q.Since, q.Wait); err != nil {
+		return nil, err
+	}
+	return n.serveRead(ctx, from, Query{Kind: QueryEvents, Stale: true, Since: q.Since, Limit: q.Limit})
 }
 
 // whoIs serves peers.MethodWho. It also works before Raft has started.

@@ -23,7 +23,8 @@ const slowWrite, hungWrite = 100 * time.Millisecond, 30 * time.Second
 // the given behaviors. Like [actor.Registry.Register], StartLocal panics if two of them have the same name.
 //
 // The node logs warnings, the crashes of actors and their own messages to slog.Default. It outlasts a pause
-// of the process, as at a breakpoint. It opens a copy of dir, such as a restored backup, with a warning.
+// of the process, as at a breakpoint, and never loses its lease, however busy the program is.
+// It opens a copy of dir, such as a restored backup, with a warning.
 //
 // To add servers later, pass the same directory and the name "n1" to [Start]; see docs/guides/go-api.md.
 func StartLocal(ctx context.Context, dir string, behaviors ...actor.Behavior) (*Node, error) {

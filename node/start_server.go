@@ -172,7 +172,7 @@ func (s *server) retire(lastIndex uint64) error {
 // run starts the server's background loops.
 func (s *server) run() {
 	s.node.metrics.registry.MustRegister(s.node.metrics.serverCollectors()...)
-	for _, task := range []func(context.Context){s.replica.Run, s.replica.Preconnect, s.election.Run, s.members.Run, s.source.Run, s.observeEvents} {
+	for _, task := range []func(context.Context){s.replica.Run, s.replica.Preconnect, s.election.Run, s.members.Run, s.source.Run, s.observeEvents, s.watchStall} {
 		s.tasks.Go(func() { task(s.ctx) })
 	}
 }

@@ -53,6 +53,7 @@ func (n *Node) openServices(h *inplace.Handover) (err error) {
 
 	n.hooks = []service.Hooks{
 		n.viewHooks(),
+		n.loadHooks(),
 		{Prepare: resolveScale},
 		{Prepare: prepareSettings},
 		{Problems: n.ownProblemKinds()},

@@ -94,7 +94,7 @@ const (
 	// MaxWait bounds Query.Wait.
 	MaxWait = 25 * time.Second
 	// MaxWatchers bounds the queries that wait for events on one server. Further ones fail with
-	// busy.
+	// busy. It does not apply to [Node.Follow] and other subscriptions.
 	MaxWatchers = 128
 	// staleReadTimeout is how long an agent waits for one server, in addition to Query.Wait.
 	staleReadTimeout = 3 * time.Second

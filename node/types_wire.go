@@ -47,6 +47,10 @@ const (
 // methodRestart asks a node to restart in place: restartRequest → supervisor.NodeInfo.
 const methodRestart = "restart"
 
+// methodEvents is methodRead for the long poll that the subscriptions of a node share: Query → Answer. It does
+// not count against MaxWatchers. Release 0.10 lacks it.
+const methodEvents = "events"
+
 type restartRequest struct {
 	By string `cbor:"1,keyasint,omitempty"`
 	// NextLease is a lease_ttl that the next process's election timeout must allow (D1), or 0.

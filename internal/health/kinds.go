@@ -147,9 +147,14 @@ var (
 		Remedy:  "free some space", OwnRemedy: true,
 	})
 	Network = declare(Kind{
-		Name: "network", Severity: Warning, Title: "The network of NODE is too slow",
-		Meaning: "The network is [too slow](network.md) for the lease.",
+		Name: "network", Severity: Warning, Title: "NODE reaches the servers too slowly",
+		Meaning: "Round trips to the servers are [too slow](network.md) for the lease, because of the network or a busy host.",
 		Remedy:  "raise `lease_ttl`", OwnRemedy: true,
+	})
+	LeaseLapses = declare(Kind{
+		Name: "lease_lapses", Severity: Warning, Title: "NODE keeps losing its lease",
+		Meaning: "A node has lost its lease twice within 15 minutes, not counting restarts of the servers. The warning names a cause if the node has measured one.",
+		Remedy:  "relieve [the host](sizing.md#small-hosts), or raise `lease_ttl`", OwnRemedy: true,
 	})
 	Clocks = declare(Kind{
 		Name: "clocks", Severity: Warning, Title: "The clocks of the servers disagree",

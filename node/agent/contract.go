@@ -69,6 +69,9 @@ type (
 	// GuardianLost reports that the guardian and its commands have died. It precedes their Ended
 	// events, so that they do not count as crashes (A6).
 	GuardianLost struct{}
+	// FenceVerified reports that no fenced child can run any more, although some exits are unconfirmed.
+	// The process then need not exit (A3).
+	FenceVerified struct{}
 	// ClusterChanged reports that the node follows a recovery into another cluster (Q3, Q6).
 	ClusterChanged struct{}
 	// Leave requests a graceful shutdown with the deadline By.
@@ -87,6 +90,7 @@ func (Hanging) agentEvent()        {}
 func (Rechecked) agentEvent()      {}
 func (GuardianLapsed) agentEvent() {}
 func (GuardianLost) agentEvent()   {}
+func (FenceVerified) agentEvent()  {}
 func (Leave) agentEvent()          {}
 func (Tick) agentEvent()           {}
 
@@ -170,6 +174,9 @@ func (Wake) agentAction()     {}
 //
 // Stop and Kill ignore unknown incarnations; of two Stops, the earlier deadline applies. Calls to
 // Lease, Spawn and Fence are serialized, but Stop and Kill may be concurrent with them.
+//
+// One runner may also have the method VerifyFence() bool, which reports whether it is certain that none of
+// its fenced children can run any more.
 type Runner interface {
 	Spawn(Spawn)
 	Stop(Stop)

@@ -13,7 +13,8 @@
 // exited within the fence budget, the process exits, because the leader is about to replace it.
 //
 // A process that is paused past its deadline fences before it handles any queued event. It then has
-// [Lease.Grace] to read its guardian's reports that the commands have exited.
+// [Lease.Grace] to read its guardian's reports that the commands have exited. If it is later still, it
+// exits unless the runner can verify the fence.
 //
 // # Structure
 //

@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/supnode/supnode/internal/pause"
 	"github.com/supnode/supnode/lease"
 	"github.com/supnode/supnode/node/clock"
+	"github.com/supnode/supnode/node/internal/overload"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -71,6 +73,8 @@ type Driver struct {
 	stopTimer func()
 	err       error                // the result of Run; setting it ends the loop
 	progress  chan RestartProgress // read by the latest call of Restart
+	load      *overload.Monitor    // may be nil
+	expiry    *expiry              // of the last session, until the next one begins
 	// paused stops the loop from reading streamEvents. Grants, timers and exits are still handled.
 	paused bool
 	// exported stops all steps, because the next process continues from the exported state.
@@ -85,6 +89,12 @@ type Driver struct {
 	mu     sync.Mutex // guards status and ran
 	status Status
 	ran    bool
+}
+
+// expiry describes the moment at which a lease ran out.
+type expiry struct {
+	term leaderTerm
+	load overload.Reading
 }
 
 // NewDriver makes a driver; nothing runs before Run.
@@ -143,8 +153,10 @@ func (d *Driver) Run(ctx context.Context) error {
 	others.Go(func() { d.maintainStream(ctx) })
 	others.Go(func() { d.persistLoop(ctx) })
 
+	d.load = overload.Of(ctx)
 	d.loop(ctx)
 
+	d.gate.finish(d.machine.ttl)
 	cancel()
 	others.Wait()
 	d.stopTimer()
@@ -168,6 +180,7 @@ func (d *Driver) prepareRun() bool {
 	}
 	d.ran = true
 	c := d.o.Agent
+	_, c.local = d.o.Clock.(*pause.Clock)
 	for b := range d.behaviors {
 		c.Behaviors = append(c.Behaviors, b)
 	}
@@ -229,7 +242,11 @@ func (d *Driver) Status() Status {
 	d.mu.Lock()
 	s := d.status
 	d.mu.Unlock()
-	s.Live = s.Live && d.o.Clock.Now() < s.Deadline
+	now := d.o.Clock.Now()
+	s.Live = s.Live && now < s.Deadline
+	if s.Deadline == endless { // readiness checks and metrics show an ordinary lease
+		s.Deadline = now + d.o.Agent.Settings.LeaseTTL
+	}
 	return s
 }
 
@@ -332,7 +349,11 @@ func (d *Driver) step(evs ...Event) {
 			d.log.Warn("child failed", "child", e.Key.String(), "incarnation", e.Inc.Token(), "reason", e.Detail)
 		}
 	}
-	for _, a := range d.machine.StepAll(evs, d.o.Clock.Now()) {
+	now := d.o.Clock.Now()
+	if d.machine.isExitDue(now) && d.gate.verifyFence() {
+		evs = append(slices.Clip(evs), FenceVerified{})
+	}
+	for _, a := range d.machine.StepAll(evs, now) {
 		d.perform(a)
 	}
 	s := d.machine.Status()
@@ -345,14 +366,22 @@ func (d *Driver) step(evs ...Event) {
 // logChanges logs significant status changes.
 func (d *Driver) logChanges(prev, cur Status) {
 	if cur.Lapses > prev.Lapses {
-		d.log.Warn("lease lapsed; stopping children", "session", prev.Session, "reason", cur.LastLapse,
-			"children", prev.Children-prev.Keeps, "kept_running", cur.Keeps)
+		load := d.load.Read()
+		d.log.Warn("lease lapsed; stopping children", append([]any{"session", prev.Session, "reason", cur.LastLapse,
+			"children", prev.Children - prev.Keeps, "kept_running", cur.Keeps}, load.LogValues()...)...)
+		if hasExpired := cur.LastLapse == notRenewed || cur.LastLapse == timerFired; hasExpired && !cur.Leaving {
+			d.expiry = &expiry{d.machine.leaderTerm, load}
+		}
 	}
 	if cur.Discarded != prev.Discarded && cur.Discarded != "" {
 		d.log.Warn("killing commands with on_disconnect: keep", "reason", cur.Discarded, "children", prev.Keeps)
 	}
 	if cur.Session != prev.Session && !cur.Session.IsZero() {
 		d.log.Info("registered", "session", cur.Session)
+		if e := d.expiry; e != nil {
+			d.load.RecordLapse(e.load, e.term == d.machine.leaderTerm)
+			d.expiry = nil
+		}
 	}
 	if cur.Waiting && !prev.Waiting {
 		d.log.Warn("waiting for the node's previous lease to expire: the host has rebooted, or the data directory was copied")

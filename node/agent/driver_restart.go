@@ -82,7 +82,7 @@ func (d *Driver) Import(state []byte) error {
 	d.unsaved <- Remember{Gen: m.gen, Lease: fsm.Lease{TTL: m.ttl, H: m.renewInterval}}
 	for k, c := range m.children { // any order: a set
 		if !c.keep {
-			d.gate.children[incarnationID{k, c.inc}] = struct{}{}
+			d.gate.children[incarnationID{k, c.inc}] = true // only commands outlast a restart
 		}
 	}
 	return nil

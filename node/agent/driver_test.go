@@ -434,3 +434,39 @@ func TestF2ManyChildrenDoNotFillSchedulersQueue(t *testing.T) {
 		b.end(t)
 	})
 }
+
+// verifyingRunner confirms no exit, like a guardian whose reports are unread.
+type verifyingRunner struct {
+	*testRunner
+	verifies bool
+}
+
+func (r verifyingRunner) VerifyFence() bool { return r.verifies }
+
+func TestDriverExitsUnlessItsRunnerVerifiesTheFence(t *testing.T) {
+	for name, c := range map[string]struct{ verifies, withActor, exits bool }{
+		"verified":      {verifies: true},
+		"not verified":  {exits: true},
+		"a stuck actor": {verifies: true, withActor: true, exits: true},
+	} {
+		bubble(t, func(t *testing.T, b *bench) {
+			b.runner.stubborn = true
+			b.Use(verifyingRunner{b.runner, c.verifies}, "exec")
+			b.Use(b.runner, "actor")
+			b.run()
+			conn := b.leader.last()
+			conn.spawn("a", 10)
+			if c.withActor {
+				conn.in <- lease.ToAgent{Spawns: []lease.Spawn{{Session: session(1), Key: key("b"), Inc: inc(11), Behavior: "actor"}}}
+			}
+			synctest.Wait()
+			b.leader.set(func() { b.leader.mute = true })
+			time.Sleep(time.Duration(10 * ttl))
+			if exited := len(b.exits) > 0; exited != c.exits || b.leader.session() != session(1) {
+				t.Errorf("%s: exited %t, and the session is %s", name, exited, b.leader.session())
+			}
+			b.Close()
+			b.stop()
+		})
+	}
+}

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"github.com/supnode/supnode/node/clock"
@@ -10,7 +11,8 @@ import (
 
 // gate stands between the machine and the runners, and enforces the lease from its own goroutine in
 // case the machine is stuck. It refuses spawns without a lease (A2) and fences the children at the
-// deadline. If one still runs when the fence budget is used up, it exits the process (A3).
+// deadline. If one still runs when the fence budget is used up, it exits the process, unless its runner
+// verifies the fence (A3).
 type gate struct {
 	clock   clock.Clock
 	runners []Runner
@@ -30,13 +32,21 @@ type gate struct {
 	closed bool
 	// exitAt is when the process exits if children remain. It is meaningful only while closed is set.
 	exitAt Instant
+	// verified means that the runner has verified the fence. It is meaningful only while closed is set.
+	verified bool
+	// final means that the machine has stopped, and Run waits for the children.
+	final bool
 
 	// childrenMu guards children. It is separate from mu and locked after it, because a runner may
 	// report an exit from within a call that the gate makes.
 	childrenMu sync.Mutex
-	// children are the incarnations that have started and not exited, except for keep commands.
-	children map[incarnationID]struct{}
+	// children are the incarnations that have started and not exited, except for keep commands. The
+	// value says whether the child's runner is the one that can verify a fence.
+	children map[incarnationID]bool
 }
+
+// fenceVerifier is the optional part of a Runner. Only the runner of commands has it.
+type fenceVerifier interface{ VerifyFence() bool }
 
 type incarnationID struct {
 	key sup.Key
@@ -46,7 +56,7 @@ type incarnationID struct {
 func newGate(c clock.Clock, sink func(Event), exit func(string)) *gate {
 	return &gate{
 		clock: c, sink: sink, exit: exit, wakeup: make(chan struct{}, 1),
-		closed: true, children: map[incarnationID]struct{}{},
+		closed: true, children: map[incarnationID]bool{},
 	}
 }
 
@@ -79,8 +89,9 @@ func (g *gate) spawn(r Runner, sp Spawn) bool {
 		return false
 	}
 	if !sp.Keep { // the fence does not wait for keep commands
+		_, verifiable := r.(fenceVerifier)
 		g.childrenMu.Lock()
-		g.children[incarnationID{sp.Key, sp.Inc}] = struct{}{}
+		g.children[incarnationID{sp.Key, sp.Inc}] = verifiable
 		g.childrenMu.Unlock()
 	}
 	r.Spawn(sp)
@@ -117,11 +128,55 @@ func (g *gate) close() {
 	if g.closed {
 		return
 	}
-	g.closed = true
+	g.closed, g.verified = true, false
 	g.exitAt = Lease{Deadline: g.deadline, Fence: g.fenceBudget}.exitAt(g.clock.Now())
 	for _, r := range g.runners {
 		r.Fence()
 	}
+}
+
+// verifyFence reports whether none of the fenced children can run any more.
+func (g *gate) verifyFence() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.closed && g.verify()
+}
+
+// verify asks the runner of commands, if all unconfirmed children are commands. The caller holds mu.
+func (g *gate) verify() bool {
+	if g.final {
+		return false
+	}
+	if g.verified {
+		return true
+	}
+	g.childrenMu.Lock()
+	allExited, verifiable := len(g.children) == 0, true
+	for _, can := range g.children { // any order: a conjunction
+		verifiable = verifiable && can
+	}
+	g.childrenMu.Unlock()
+	g.verified = allExited || verifiable && slices.ContainsFunc(g.runners, func(r Runner) bool {
+		verifier, ok := r.(fenceVerifier)
+		return ok && verifier.VerifyFence()
+	})
+	return g.verified
+}
+
+// finish bounds the wait for the children once the machine has stopped, also if the lease has no deadline
+// or a verified fence has waived the exit.
+func (g *gate) finish(ttl int64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	by := g.clock.Now() + ttl
+	if g.deadline == endless {
+		g.deadline = by
+	}
+	if g.closed && g.verified {
+		g.exitAt = by
+	}
+	g.final = true
+	g.wake()
 }
 
 func (g *gate) wake() {
@@ -171,8 +226,10 @@ func (g *gate) enforce() (next Instant, why string) {
 	switch {
 	case g.empty():
 		return never, ""
-	case now >= g.exitAt:
-		return never, stoppedLate
+	case now < g.exitAt:
+		return g.exitAt, ""
+	case g.verify():
+		return never, ""
 	}
-	return g.exitAt, ""
+	return never, stoppedLate
 }

@@ -58,6 +58,9 @@ func (m *Machine) handleGrant(g lease.Grant) {
 	if m.mutant(LeaseFromAnswer) {
 		until = m.now + g.TTL
 	}
+	if m.cfg.local {
+		until = endless
+	}
 	m.pendingRenewals = slices.Delete(m.pendingRenewals, 0, i+1) // older renewals could only grant an earlier deadline
 	m.fenceBudget, m.stagger = g.Fence, g.Stagger
 	m.adoptLeaseSettings(g.TTL, g.H)
@@ -93,6 +96,9 @@ func (m *Machine) leaseLeft() int64 {
 	if m.session.IsZero() {
 		return 0
 	}
+	if m.deadline == endless {
+		return m.ttl
+	}
 	return max(0, m.deadline-m.now)
 }
 
@@ -112,7 +118,7 @@ func (m *Machine) renewPeriod() int64 { return max(m.renewInterval, 1e6) }
 // so that no event is handled under an expired lease (A3).
 func (m *Machine) lapseIfExpired() {
 	if m.deadline != 0 && m.now >= m.deadline && !m.mutant(NoSelfFence) {
-		m.lapse("the lease was not renewed in time")
+		m.lapse(notRenewed)
 	}
 }
 
@@ -159,5 +165,8 @@ func (l Lease) Grace(noticed Instant) int64 {
 
 // exitAt returns when the process exits if a fenced child remains.
 func (l Lease) exitAt(noticed Instant) Instant {
+	if l.Deadline == endless {
+		l.Deadline = noticed
+	}
 	return max(l.Deadline+l.Fence, noticed+l.Grace(noticed))
 }

@@ -18,6 +18,13 @@ const (
 	maxPendingRenewals = 128                // renewals not yet answered
 	maxInFlight        = 4 * lease.MaxBatch // reports sent but not yet acknowledged
 	never              = Instant(math.MaxInt64)
+	endless            = never / 2 // the deadline of a local node; durations can be added to it
+)
+
+// The reasons for the lapse of a lease that has run out.
+const (
+	notRenewed = "the lease was not renewed in time"
+	timerFired = "the guardian's timer fired"
 )
 
 // stoppedLate is the reason for an Exit.
@@ -42,6 +49,8 @@ type Config struct {
 	Seed      uint64       // random nonce seed, different for each process
 	Extension int64        // length of the lease for a restart in place, ns; 0 means 30 s
 	Mutant    Mutant       // a rule that the simulation disables; empty in production
+
+	local bool // no other node can take over, so the lease has no deadline
 }
 
 // Machine is the state machine of one process's agent. It holds the node's lease and decides what
@@ -101,7 +110,7 @@ type Machine struct {
 	keepCommands int             // the number of children that survive a lapse
 	actors       int             // the number of children that run in this process
 	// exitAt is when the process exits because a fenced child still runs (A3). It is meaningful
-	// only while fenced is positive.
+	// only while fenced is positive, and is never once the fence is verified.
 	exitAt Instant
 	// earlySpawns are the spawn orders that arrived before the session's first grant, which
 	// starts them. It is empty whenever deadline is set.
@@ -169,7 +178,7 @@ func (m *Machine) StepAll(evs []Event, now Instant) []Action {
 			break
 		}
 	}
-	if m.fenced > 0 && m.now >= m.exitAt && !m.finished {
+	if m.isExitDue(m.now) && !m.finished {
 		m.finish(Exit{Why: stoppedLate})
 	}
 	if !m.finished {
@@ -185,6 +194,9 @@ func (m *Machine) StepAll(evs []Event, now Instant) []Action {
 	}
 	return m.actions
 }
+
+// isExitDue reports whether a fenced child has used up its time to exit (A3).
+func (m *Machine) isExitDue(now Instant) bool { return m.fenced > 0 && now >= m.exitAt }
 
 func (m *Machine) handle(ev Event) {
 	switch ev := ev.(type) {
@@ -204,12 +216,14 @@ func (m *Machine) handle(ev Event) {
 		m.handleRechecked(ev)
 	case GuardianLapsed:
 		if ev.Session.IsZero() || ev.Session == m.session {
-			m.lapse("the guardian's timer fired")
+			m.lapse(timerFired)
 		}
 	case GuardianLost:
 		// The commands died with the guardian. A new session frees all of their slots at once, so
 		// that their restarts do not count as crashes (A6).
 		m.endSession("the guardian was lost")
+	case FenceVerified:
+		m.exitAt = never
 	case ClusterChanged:
 		m.foreignGen, m.leaderTerm = m.lastSession.Gen, leaderTerm{}
 	case Restart:

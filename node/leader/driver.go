@@ -144,6 +144,7 @@ func NewDriver(o Options) *Driver {
 	termCtx, cancel := context.WithCancel(context.Background())
 	o.Machine.ChecksStarts = o.CheckStarts != nil
 	o.Machine.Rounds = o.Voters != nil
+	_, o.Machine.local = o.Clock.(*pause.Clock)
 	o.Machine.Renewals = NewRenewals()
 	o.Machine.HasSelector = func(name string) bool { _, ok := o.Selectors.Get(name); return ok }
 	return &Driver{

@@ -66,6 +66,8 @@ type Config struct {
 	Rounds bool
 	// Mutant disables one clause of the protocol in the simulation. It is empty in production.
 	Mutant Mutant
+
+	local bool // no other node can take over from this one, so its own session never times out
 }
 
 // Machine is the leader of one term. Its actions are a pure function of its events, their instants

@@ -116,6 +116,9 @@ func (m *Machine) answerRestart(s *stream, c *fsm.RestartStep, refused string) {
 // timeoutAt returns the earliest time at which a session may time out, given the grants so far (L2,
 // L3, U4).
 func (m *Machine) timeoutAt(v *member, n *fsm.Node) Instant {
+	if m.cfg.local && v.name == m.cfg.Name {
+		return never
+	}
 	at := max(v.expiry+1, m.earliestTimeout)
 	if n.ExtendedUntil != 0 && !m.mutant(ExtensionIgnored) {
 		at = max(at, m.instantOf(n.ExtendedUntil)+1)

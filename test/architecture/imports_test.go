@@ -45,7 +45,7 @@ var layers = [][]string{
 	{"node/agent/guardian/internal"}, // libraries that need no other
 	{"node/leader", "node/agent", "node/courier"},
 	{"node/identity", "node/voters"},
-	{"node/store", "node/clock", "node/crash", "node/internal/clustersize", "node/internal/throttle", "node/internal/timeleft"},
+	{"node/store", "node/clock", "node/crash", "node/internal/clustersize", "node/internal/eventpoll", "node/internal/overload", "node/internal/throttle", "node/internal/timeleft"},
 	{"rpc"},
 	{"lease"},
 	{"fsm"},

@@ -69,7 +69,7 @@ var faults = []fault{
 		" || g.clock.Now() >= g.deadline {\n\t\treturn false", " {\n\t\treturn false",
 		"TestGateStartsNothingWithoutLease"},
 	{"gate_never_exits", "node/agent/gate.go",
-		"\t\treturn never, stoppedLate", "\t\treturn never, \"\"",
+		"\treturn never, stoppedLate", "\treturn never, \"\"",
 		"TestDriverFencesWhileMachineHangs"},
 	{"gate_forgets_imported_commands", "node/agent/driver_restart.go",
 		"if !c.keep {", "if false && !c.keep {",

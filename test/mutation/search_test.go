@@ -15,7 +15,7 @@ var searchedFaults = []fault{
 		"	m.peers.Port.SetTerm(0)\n", "	wg.Wait()\n	m.peers.Port.SetTerm(0)\n",
 		"node/TestAgentsLeaveLeaderWhoseDiskHangsDuringJoin"},
 	{"follow_misses_removal", "node/api_events.go",
-		" || n.server() != s {", " {",
+		" || n.currentServer() != s {", " {",
 		"TestFollowContinuesOnRemovedServer"},
 }
 

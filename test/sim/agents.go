@@ -56,7 +56,11 @@ func (a *agentDriver) step(ev agent.Event) {
 		return
 	}
 	w := a.p.h.w
-	for _, act := range a.machine.Step(ev, a.p.h.local()) {
+	evs := []agent.Event{ev}
+	if r := a.p.runner; r.isFenced && r.verifyFence() {
+		evs = append(evs, agent.FenceVerified{})
+	}
+	for _, act := range a.machine.StepAll(evs, a.p.h.local()) {
 		a.do(act)
 		if a.p.dead {
 			return

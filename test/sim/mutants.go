@@ -60,7 +60,7 @@ var (
 		"stops_at_once", "levels_at_once", "tags_of_others", "hung_leader_stays", "leader_clock_trusted",
 		"term_saved_after_vote", "transfer_without_disks", "grant_beside_before_commit", "no_relay", "no_early_search", "relay_loss_is_proof", "relay_grants",
 		"restart_refusal_ignored", "instance_ignores_boot", "stale_offer_handled", "start_drops_keys", "tunnel_is_proof",
-		"undecodable_is_crash"}
+		"undecodable_is_crash", "verification_ignores_actors", "verification_ignores_daemons"}
 	ServerMutants = []string{"emptied_disk_votes", "begins_again", "file_counts", "vote_at_once", "new_disk_is_the_former", "removed_though_needed",
 		"former_servers_go_on", "restored_by_raft", "version_of_the_program", "upgraded_too_early", "older_server_added",
 		"sibling_taken_for_own", "bootstrap_ignores_leases", "bootstrap_ignores_keeps"}

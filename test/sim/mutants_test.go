@@ -200,6 +200,8 @@ var mutants = []struct {
 	}), 100, safety},
 	// The environment.
 	{"guardian_no_deadline", rough(every{faultPause: 700}, func(p *Plan) { p.GoShare = 0 }), 30, safety},
+	{"verification_ignores_actors", lateExits(100), 30, safety},
+	{"verification_ignores_daemons", lateExits(0), 60, safety},
 	{"tunnel_is_proof", withTunnels, 20, safety},
 	{"p0_off", rough(every{faultKill: 600}, func(p *Plan) { p.SlowKill, p.GoShare, p.Settings.FastFailover = true, 0, "loopback" }), 60, safety},
 	{"p1_off", rough(every{faultKill: 600}, func(p *Plan) { p.SlowKill, p.GoShare = true, 0 }), 60, safety},

@@ -58,6 +58,7 @@ type Plan struct {
 	CutLinks    bool  // single links of the leader fail
 	Shutdown    bool  // the cluster is shut down once, and restarted when the faults end
 	Survivors   bool  // that shutdown has a deadline, and its first stop waits for a process that never exits
+	LateExits   bool  // the exits of fenced children are read late, and some commands have daemons
 	Deadly      bool  // one Go child crashes the nodes that run it
 	Mixed       bool  // the cluster starts at the previous version and is upgraded
 	Most        int   // maximum children per entry; 0 = no limit

@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"slices"
+
 	"github.com/supnode/supnode/lease"
 	"github.com/supnode/supnode/node/agent"
 	sup "github.com/supnode/supnode/supervisor"
@@ -15,6 +17,7 @@ type runner struct {
 	fence    int64         // F
 	asked    []agent.Spawn // commands that no guardian has acknowledged yet
 	fences   int
+	isFenced bool // the last lease has ended
 }
 
 func newRunner(p *process) *runner { return &runner{p: p, fence: p.h.w.raft.lease().Fence()} }
@@ -53,7 +56,11 @@ func (r *runner) ended(k sup.Key, inc sup.Incarnation, why sup.ExitReason, initF
 	if w.plan.Functions && initFailed && k.Supervisor != cronSupervisor { // attemptStarted knows no refunds
 		exit.Cause, exit.Undecodable = causeUndecodable, !w.mutant.is("undecodable_is_crash")
 	}
-	r.report(w.upTo(500*microsecond), exit)
+	longest := 500 * microsecond
+	if w.plan.LateExits && r.isFenced {
+		longest = 3 * r.fence
+	}
+	r.report(w.upTo(longest), exit)
 }
 
 func (r *runner) lapsed() {
@@ -91,6 +98,7 @@ func (r *runner) answered(k sup.Key, inc sup.Incarnation) bool {
 }
 
 func (r *runner) lease(l agent.Lease) {
+	r.isFenced = false
 	r.session, r.deadline, r.fence = l.Session, l.Deadline, l.Fence
 	if g := r.own(); g != nil && g.renew(l.Session, l.Deadline) {
 		r.lapsed()
@@ -246,6 +254,7 @@ func (r *runner) fenceAll() {
 		}
 	}
 	r.fences++
+	r.isFenced = true
 	mine, session, asked := r.fences, r.session, r.own()
 	if asked != nil {
 		asked.deliver(w.upTo(2*millisecond), func() {
@@ -256,13 +265,31 @@ func (r *runner) fenceAll() {
 	second := max(h.clock.when(r.deadline+r.fence/2), w.now+10*millisecond)
 	r.p.post(min(second-w.now, r.fence/2)+w.upTo(millisecond), tagRunner, sourceRunner, func() {
 		for _, l := range h.living(command) {
-			if l.session == session && !l.spared() {
+			if l.session == session && !l.spared() && !l.hasDaemon() {
 				l.stopping = true
 				l.kill(w.upTo(r.fence/4), sup.ExitKilled)
 			}
 		}
-		if asked != nil && asked.alive && asked.fences < mine {
+		if asked != nil && asked.alive && asked.fences < mine && !r.verifyCommands() {
 			h.killGuardian()
 		}
 	})
+}
+
+// hasDaemon reports whether a process of the command has left its group, so that only the guardian can kill it.
+func (l *life) hasDaemon() bool { return l.w.plan.LateExits && l.stubborn }
+
+// verifyFence reports whether no fenced child can run any more (A3).
+func (r *runner) verifyFence() bool {
+	h := r.p.h
+	return r.verifyCommands() && (len(h.living(inProcess)) == 0 || h.w.mutant.is("verification_ignores_actors"))
+}
+
+// verifyCommands reports whether every fenced command has been forked and killed.
+func (r *runner) verifyCommands() bool {
+	mayRun := func(l *life) bool {
+		overlooked := l.hasDaemon() && l.w.mutant.is("verification_ignores_daemons")
+		return !l.spared() && l.dies == 0 && !overlooked
+	}
+	return len(r.asked) == 0 && !slices.ContainsFunc(r.p.h.living(command), mayRun)
 }

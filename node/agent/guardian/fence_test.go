@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"fmt"
 	"os"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -178,26 +179,88 @@ func TestA3SecondFenceBacksUpGuardian(t *testing.T) {
 	r.waitStarted(r.shell("exec sleep 1000"))
 }
 
+// suspendGuardian stops the guardian, and returns its PID once all its threads have stopped.
+func (r *rig) suspendGuardian() int {
+	g := r.guardianPID(0)
+	must(0, syscall.Kill(g, syscall.SIGSTOP))
+	await.True(r.t, "all threads of the guardian have stopped", func() bool {
+		var info unix.Siginfo
+		return unix.Waitid(unix.P_PID, g, &info, unix.WSTOPPED|unix.WNOHANG|unix.WNOWAIT, nil) == nil && info.Signo != 0
+	})
+	return g
+}
+
 // Killing the guardian would also kill the keep commands.
 func TestA3GuardianGetsTimeAfterLongPause(t *testing.T) {
 	if ranInSubprocess(t) {
 		return
 	}
 	r := newRig(t)
-	s := r.shell("exec sleep 1000")
-	r.waitStarted(s)
-	g := r.guardianPID(0)
-	_ = syscall.Kill(g, syscall.SIGSTOP)
-	await.True(t, "all threads of the guardian have stopped", func() bool {
-		var info unix.Siginfo
-		return unix.Waitid(unix.P_PID, g, &info, unix.WSTOPPED|unix.WNOHANG|unix.WNOWAIT, nil) == nil && info.Signo != 0
-	})
+	daemon, file := ticker(r.dir, "daemon")
+	s := r.start(daemon)
+	waitTicks(t, file)
+	r.suspendGuardian()
 	r.fence = 80 * time.Millisecond
 	resumed := time.Now()
 	r.lease(-time.Second)
 	r.waitEnd(s)
 	if took := time.Since(resumed); took < 125*time.Millisecond {
 		t.Errorf("the guardian was killed %v after the pause; want at least 125ms", took)
+	}
+}
+
+func TestA3LateGuardianIsSparedIfAllProcessesAreKilled(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
+	r := newRig(t)
+	fenced := r.startLauncher(launcherOf(launcher, slowWorker), false)
+	kept := r.startLauncher(launcherOf("setsid sleep 1000 & "+launcher, slowWorker), true)
+	g := r.suspendGuardian()
+	if r.VerifyFence() {
+		t.Fatal("the fence is verified while a command runs")
+	}
+	r.lease(-time.Second)
+	await.True(t, "the second fence has taken both steps", func() bool {
+		r.Runner.mu.Lock()
+		defer r.Runner.mu.Unlock()
+		return r.fencedAt != 0 && r.alarmAt == 0
+	})
+	await.True(t, "the fence is verified", r.VerifyFence)
+	must(0, syscall.Kill(g, syscall.SIGCONT))
+	r.waitEnd(fenced.spawn)
+	if !alive(g) || !alive(kept.worker) || alive(fenced.worker) {
+		t.Errorf("alive: the guardian %t, the keep command %t, the fenced one %t", alive(g), alive(kept.worker), alive(fenced.worker))
+	}
+}
+
+func TestA3FenceIsNotVerifiedWhileAProcessCanRun(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
+	for name, leaveProcess := range map[string]func(*rig){
+		"a descendant in its own session": func(r *rig) {
+			l := r.startLauncher(launcherOf(strings.Replace(launcher, "/bin/sh", "setsid /bin/sh", 1), slowWorker), false)
+			r.suspendGuardian()
+			must(0, syscall.Kill(-l.main, syscall.SIGKILL))
+			await.True(t, "the main process is dead", func() bool { return !alive(l.main) })
+		},
+		"a command that the guardian has yet to fork": func(r *rig) {
+			r.waitEnd(r.shell("exit"))
+			r.suspendGuardian()
+			s := r.shell("exec sleep 1000")
+			await.True(t, "the order is sent", func() (sent bool) {
+				r.inLoop(func() { sent = r.findTask(s.Key, s.Inc).process.mayExist })
+				return sent
+			})
+		},
+	} {
+		r := newRig(t)
+		leaveProcess(r)
+		if r.VerifyFence() {
+			t.Errorf("the fence is verified despite %s", name)
+		}
+		must(0, syscall.Kill(r.guardianPID(0), syscall.SIGCONT))
 	}
 }
 

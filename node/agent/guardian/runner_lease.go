@@ -8,6 +8,7 @@ import (
 
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
+	"github.com/supnode/supnode/node/agent/guardian/internal/mark"
 	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
 	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
@@ -80,7 +81,7 @@ func (r *Runner) endSession() {
 
 // The second fence backs up the guardian in two steps. The runner first kills the commands' process
 // groups. If exits are still unconfirmed after half of the lease's Grace, it kills the guardian
-// and sweeps up its descendants.
+// and sweeps up its descendants, unless it can verify the fence.
 
 // setAlarm schedules the next check of the second fence, about once per lease period.
 func (r *Runner) setAlarm() {
@@ -133,11 +134,46 @@ func (r *Runner) checkFence() {
 		now := boottime.Now()
 		r.alarmAt = now + max(agent.Lease{Deadline: r.deadline, Fence: r.fenceBudget}.Grace(now)/2, int64(minGrace))
 		r.alarm.Set(r.alarmAt)
+	case r.verifyFence():
+		r.alarmAt, r.groupsKilled = 0, false
 	default:
 		r.config.Logger.Error("guardian missed the fence deadline; killing it", "commands", unconfirmed)
 		r.alarmAt, r.groupsKilled = 0, false
 		r.guardian.kill()
 	}
+}
+
+// VerifyFence reports whether the kernel shows that no process of a fenced command can run any more, although
+// the guardian may not have confirmed that (A3).
+func (r *Runner) VerifyFence() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.verifyFence()
+}
+
+// verifyFence requires r.mu.
+func (r *Runner) verifyFence() bool {
+	g := r.guardian
+	if g == nil { // its descendants have other parents now
+		return false
+	}
+	for _, t := range r.tasks {
+		if !t.spawn.Keep && t.process.mayExist && t.process.pid == 0 { // the guardian may be about to fork it
+			return false
+		}
+	}
+	isKept := func(root int) bool {
+		t := r.byPID[r.guardianPIDOf(root)]
+		if t == nil {
+			t = r.byMark[mark.ReadCommand(root, g.lockLimit)&^mark.Probe]
+		}
+		return t != nil && t.spawn.Keep
+	}
+	if !proc.AllKilled(g.process.Pid, isKept) {
+		return false
+	}
+	s, found := proc.ReadStat(g.process.Pid) // a guardian that has exited has no children either
+	return found && !s.Exiting()
 }
 
 // killGroups kills process groups without the guardian. A PID is safe to use while it is still the

@@ -43,10 +43,7 @@ func (r *Runner) untrack(t *task) {
 // rootOwner returns the task to which root, a direct child process of the guardian, belongs, or nil. A
 // main process is found by its PID, and a probe or an adopted orphan by its mark.
 func (r *Runner) rootOwner(g *guardian, root int) *task {
-	pid := root
-	if r.config.Isolation == PIDNamespace {
-		pid = proc.NamespacePID(root)
-	}
+	pid := r.guardianPIDOf(root)
 	r.mu.Lock()
 	t := r.byPID[pid]
 	r.mu.Unlock()
@@ -57,6 +54,14 @@ func (r *Runner) rootOwner(g *guardian, root int) *task {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.byMark[m&^mark.Probe]
+}
+
+// guardianPIDOf returns the PID under which the guardian knows one of its children.
+func (r *Runner) guardianPIDOf(root int) int {
+	if r.config.Isolation == PIDNamespace {
+		return proc.NamespacePID(root)
+	}
+	return root
 }
 
 // owner returns the task that a process belongs to, or nil.

@@ -100,7 +100,7 @@ func Describe(err error) string {
 	case errors.As(err, &refused):
 		return "it refuses this node: " + refused.Why
 	case errors.Is(err, context.DeadlineExceeded):
-		return "no response in time; it may be down, behind a firewall or on a very slow network"
+		return "no response in time; it may be down, overloaded, behind a firewall or on a very slow network"
 	case errors.As(err, &network):
 		return network.Err.Error()
 	}

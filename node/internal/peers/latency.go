@@ -84,7 +84,7 @@ func (c *Client) WatchLatency(ctx context.Context, log hclog.Logger) {
 			pause /= 3 // confirm it soon
 		}
 		if advice := c.SlowNetworkAdvice(); advice != "" && (need > advised || time.Since(warnedAt) > slowWarningInterval) {
-			log.Warn("the network is too slow for lease_ttl", "detail", advice)
+			log.Warn("round trips to the servers are too slow for lease_ttl; the network or a busy host can cause that", "detail", advice)
 			warnedAt, advised = time.Now(), need
 		}
 		if !poll.Sleep(ctx, pause+40*time.Duration(c.Stagger.Load())) { // about 50 pings a second per server

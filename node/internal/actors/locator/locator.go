@@ -38,9 +38,9 @@ const (
 
 // Node is the local node.
 type Node interface {
-	// Replica returns nil on an agent.
+	// Replica returns nil on an agent, and while the replica stands still.
 	Replica() *replica.Replica
-	// StateRevision changes whenever the replica does. It is zero on an agent.
+	// StateRevision changes whenever the replica does. It is zero if Replica returns nil.
 	StateRevision() uint64
 	// ReadPlace queries the leader, or any server if stale is set, and returns the index it read at.
 	ReadPlace(ctx context.Context, k sup.Key, stale bool) (Place, uint64, error)
@@ -223,6 +223,9 @@ func (l *Locator) Find(ctx context.Context, k actor.Key, not actor.Incarnation, 
 		}
 		since := l.events.Last()
 		moved := l.events.After(since)
+		if l.node.Replica() == nil { // the change has preceded After
+			continue
+		}
 		p, index, err := l.lookup(k)
 		switch {
 		case err != nil: // the child may be newer than the replica
