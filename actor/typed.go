@@ -1,10 +1,16 @@
 package actor
 
-import "fmt"
+import (
+	"encoding/json"
+	"fmt"
+
+	"github.com/supnode/supnode/internal/argcheck"
+)
 
 // Typed is a behavior with state S and one handler per message type. Create it with [New] and add
 // all handlers before registering it.
 type Typed[S any] struct {
+	argsHolder
 	name      string
 	init      func(*Context, Args) (S, error)
 	handlers  []*handler[S] // by definition.id
@@ -12,6 +18,9 @@ type Typed[S any] struct {
 	terminate func(*Context, S, Reason)
 	mailbox   Mailbox
 }
+
+// argsHolder hides the embedded field through which a node checks arguments.
+type argsHolder = argcheck.Holder
 
 type handler[S any] struct {
 	def  *definition
@@ -29,16 +38,27 @@ func New[A, S any](name string, init func(c *Context, args A) (S, error)) *Typed
 	mustBehavior(name, init != nil)
 	return &Typed[S]{
 		name: name, byName: map[string]*handler[S]{},
+		argsHolder: argcheck.NewHolder(func(args []json.RawMessage) error {
+			_, err := decodeArgs[A](args)
+			return err
+		}),
 		init: func(c *Context, args Args) (state S, err error) {
-			var a A
-			if raw, ok := any(&a).(*Args); ok {
-				*raw = args
-			} else if err := args.Decode(&a); err != nil {
+			a, err := decodeArgs[A](args)
+			if err != nil {
 				return state, fmt.Errorf("behavior %q: %w", name, err)
 			}
 			return init(c, a)
 		},
 	}
+}
+
+func decodeArgs[A any](args Args) (a A, err error) {
+	if raw, ok := any(&a).(*Args); ok {
+		*raw = args
+		return a, nil
+	}
+	err = args.Decode(&a)
+	return a, err
 }
 
 // OnCall sets the handler for a call. An error from h goes to the caller and does not stop the

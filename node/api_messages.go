@@ -30,7 +30,7 @@ func (n *Node) CallChild(ctx context.Context, k sup.Key, in actor.Incoming, time
 	}
 	if key == "" {
 		reply, _, err := n.call(ctx, k, in, timeout)
-		return reply, err
+		return reply, n.withFailure(err)
 	}
 	send := func(ctx context.Context) (json.RawMessage, error) {
 		reply, noEffect, err := n.call(ctx, k, in, timeout)
@@ -39,7 +39,16 @@ func (n *Node) CallChild(ctx context.Context, k sup.Key, in actor.Incoming, time
 		}
 		return reply, err
 	}
-	return n.deliveries.Once(ctx, delivery.NewMessage(k, in, false, timeout), key, send)
+	reply, err := n.deliveries.Once(ctx, delivery.NewMessage(k, in, false, timeout), key, send)
+	return reply, n.withFailure(err)
+}
+
+// withFailure gives the cause if err only says that this node is shutting down.
+func (n *Node) withFailure(err error) error {
+	if hasCode(err, sup.CodeNoLeader) && n.life.Failure() != nil {
+		return n.life.ClosingErr()
+	}
+	return err
 }
 
 // defaultOnceTimeout is the timeout of a typed call that has an idempotency key but no deadline.
@@ -63,7 +72,7 @@ func (n *Node) call(ctx context.Context, k sup.Key, in actor.Incoming, timeout t
 // this idempotency key queue one message. Errors are *supervisor.Problem or the context's error.
 func (n *Node) CastChild(ctx context.Context, k sup.Key, in actor.Incoming, key string) error {
 	if key == "" {
-		return n.cast(ctx, k, in)
+		return n.withFailure(n.cast(ctx, k, in))
 	}
 	send := func(ctx context.Context) (json.RawMessage, error) {
 		if err := n.cast(ctx, k, in); err != nil {
@@ -72,7 +81,7 @@ func (n *Node) CastChild(ctx context.Context, k sup.Key, in actor.Incoming, key 
 		return nil, nil
 	}
 	_, err := n.deliveries.Once(ctx, delivery.NewMessage(k, in, true, 0), key, send)
-	return err
+	return n.withFailure(err)
 }
 
 func (n *Node) cast(ctx context.Context, k sup.Key, in actor.Incoming) error {

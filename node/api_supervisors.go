@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/argcheck"
 	"github.com/supnode/supnode/internal/reqctx"
 	"github.com/supnode/supnode/internal/warning"
 	sup "github.com/supnode/supnode/supervisor"
@@ -33,6 +34,15 @@ func (n *Node) warn(ctx context.Context, s sup.Spec) {
 		_ = n.warnOfPendingUpgrade(ctx) // the request itself reports a lost leader
 	}
 	n.logWarnings(s, warning.Spread(s.Name, &s, func() ([]sup.NodeInfo, error) { return n.Nodes(ctx) }))
+}
+
+// checkArgs returns an error if this node has a behavior, and cannot decode args for it.
+func (n *Node) checkArgs(behavior string, args []json.RawMessage) error {
+	if n.cfg.Behaviors == nil {
+		return nil
+	}
+	b, _ := n.cfg.Behaviors.Get(behavior)
+	return argcheck.Check(b, args)
 }
 
 // logWarnings logs the warnings of a manifest that need no cluster, and then more.

@@ -61,7 +61,7 @@ func (m *metrics) serverCollectors() []prometheus.Collector {
 // Metrics returns this node's Prometheus metrics.
 func (n *Node) Metrics() prometheus.Gatherer { return n.metrics.registry }
 
-// observeEvents counts events, times failovers and drops streams to failed nodes until ctx is done.
+// observeEvents counts events, times failovers, logs failed runs and drops streams to failed nodes until ctx is done.
 func (s *server) observeEvents(ctx context.Context) {
 	leaders := make(chan raft.Observation, 16)
 	observer := raft.NewObserver(leaders, false, func(o *raft.Observation) bool {
@@ -74,11 +74,13 @@ func (s *server) observeEvents(ctx context.Context) {
 	since := s.node.events.Last()
 	var leaderless time.Time
 	recovering := map[sup.Key]time.Time{}
+	runs := newRunLog(s)
 	for {
 		since = s.eachEvent(since, func(e sup.Event) {
 			if isNews(e) {
 				s.dropLost(e)
 				s.countEvent(e, recovering)
+				runs.observe(e)
 			}
 		})
 		more := s.node.events.After(since)
@@ -96,6 +98,8 @@ func (s *server) observeEvents(ctx context.Context) {
 				s.node.metrics.failover.WithLabelValues(phaseElection).Observe(time.Since(leaderless).Seconds())
 				leaderless = time.Time{}
 			}
+		case <-runs.check:
+			runs.checkWaiting()
 		case <-more:
 		}
 	}

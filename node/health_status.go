@@ -159,7 +159,10 @@ func (n *Node) WaitReady(ctx context.Context, nodes int) error {
 	var reason string
 	err := poll.Until(ctx, func() (bool, error) {
 		if n.life.IsClosing() {
-			return false, sup.ShuttingDown(n.cfg.Name)
+			if n.life.Failure() != nil {
+				reason = "" // the failed check is only a consequence
+			}
+			return false, n.adaptRemedy(n.life.ClosingErr())
 		}
 		for _, check := range n.Ready().Checks {
 			tolerated := n.cfg.local && check.Name == "disk" // there is no other node to use instead

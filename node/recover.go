@@ -113,6 +113,7 @@ func PrepareRecovery(ctx context.Context, o RecoveryOptions) (_ *Recovery, err e
 		}
 	}()
 	if !empty {
+		restoreDirectoryMode(o.Dir, hclog.NewNullLogger())
 		if r.id, err = identity.Open(ctx, r.disk); err != nil {
 			return nil, err
 		}

@@ -67,6 +67,9 @@ func (n *Node) readStale(ctx context.Context, q Query) (Answer, error) {
 		if s := n.server(); s != nil && s.stalled.Load() && q.Wait == 0 && hasCode(err, sup.CodeNoLeader) {
 			return s.answerFromReplica(ctx, q) // an old answer is better than none
 		}
+		if hasCode(err, sup.CodeNoLeader) && n.life.Failure() != nil {
+			return a, n.life.ClosingErr()
+		}
 		if err != nil || q.Kind != QueryEvents || a.LastEvent > q.Since || !time.Now().Before(end) {
 			return a, err
 		}

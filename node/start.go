@@ -62,6 +62,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n := &Node{cfg: cfg, log: cfg.Logger.With("node", string(cfg.Name)), silent: silent, ended: make(chan struct{})}
 	n.started = time.Now()
 	n.noticeHolder = notice.NewHolder(func(msg string, args ...any) { n.notices().Warn(msg, args...) })
+	notice.Of(n).CheckArgs = n.checkArgs
 	n.life = lifetime.New(cfg.Name, n.log)
 	n.deliveries = delivery.New(cfg.Name, adapter{n})
 	n.checkpoints = checkpoint.New(n.life, n.commitCheckpoints)
@@ -158,7 +159,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 }
 
 // Close stops the node without moving its children first, and waits until all its resources are
-// released. A child that does not return blocks Close until the lease expires; Config.Exit is then
+// released. A child that does not return blocks Close for the length of a lease; Config.Exit is then
 // called.
 //
 // Close kills the node's actors, so their Terminate does not run and only their checkpoints survive. Use
@@ -170,6 +171,7 @@ func (n *Node) Close() error {
 }
 
 // Leave moves the node's children to other nodes and then stops it, within ShutdownTimeout and ctx.
+// A node from [StartLocal] has until the deadline of ctx, or 30 s if there is none.
 // Children that cannot be moved stop in their supervisors' stop order and are listed in the
 // node_left event. Calls that the node relays finish first. A server waits for other leaving nodes that need it for their quorum. On a
 // stopped node, Leave is equivalent to Close.
@@ -181,7 +183,11 @@ func (n *Node) Leave(ctx context.Context) error {
 	if n.exec != nil {
 		n.exec.BeginLeave()
 	}
-	ctx, cancel := n.withDefaultTimeout(ctx, n.ShutdownTimeout())
+	limit := n.ShutdownTimeout()
+	if deadline, ok := ctx.Deadline(); ok && n.cfg.local { // StartLocal takes no ShutdownTimeout
+		limit = time.Until(deadline)
+	}
+	ctx, cancel := n.withDefaultTimeout(ctx, limit)
 	defer cancel()
 	if s := n.server(); s != nil {
 		if lead := s.election.Leadership(); lead != nil {

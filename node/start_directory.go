@@ -9,7 +9,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node/identity"
@@ -32,6 +34,7 @@ func (n *Node) openDirectory(ctx context.Context, h *inplace.Handover) (err erro
 	if err := n.checkForeignFiles(); err != nil {
 		return err
 	}
+	restoreDirectoryMode(n.cfg.DataDir, n.log)
 	dir := identity.Options{Dir: n.cfg.DataDir, Name: n.cfg.Name, Wait: lockWait, AcceptCopy: n.cfg.local}
 	if h != nil {
 		dir.Locked = h.TakeFile(h.DataLock, filepath.Join(n.cfg.DataDir, identity.File))
@@ -44,6 +47,36 @@ func (n *Node) openDirectory(ctx context.Context, h *inplace.Handover) (err erro
 		return n.admitCopy(ctx)
 	}
 	return n.clearLeftovers(ctx)
+}
+
+// restoreDirectoryMode takes back the access to the node's own data directory that a mount has given to one of
+// its groups, as fsGroup does in Kubernetes. Package identity refuses every other directory that others can write.
+func restoreDirectoryMode(path string, log hclog.Logger) {
+	dir, err := os.Stat(path)
+	if err != nil || !isOwn(dir) || !isSharedWithOwnGroup(dir) {
+		return
+	}
+	state, err := os.Lstat(filepath.Join(path, identity.File))
+	if err != nil || !isOwn(state) || !state.Mode().IsRegular() || state.Size() == 0 {
+		return
+	}
+	mode := dir.Mode().Perm() &^ 0o020
+	if mode&0o007 == 0 { // the directory was private
+		mode = 0o700
+	}
+	if os.Chmod(path, mode) == nil { // otherwise it is refused
+		log.Warn("restored the mode of the data directory, which its group could write", "data_dir", path,
+			"from", fmt.Sprintf("%04o", dir.Mode().Perm()), "to", fmt.Sprintf("%04o", mode))
+	}
+}
+
+func isOwn(file fs.FileInfo) bool { return int(file.Sys().(*syscall.Stat_t).Uid) == os.Geteuid() }
+
+// isSharedWithOwnGroup reports whether dir is setgid to a group of this process, and only that group can write it too.
+func isSharedWithOwnGroup(dir fs.FileInfo) bool {
+	groups, _ := os.Getgroups() // the effective group remains
+	isMember := slices.Contains(append(groups, os.Getegid()), int(dir.Sys().(*syscall.Stat_t).Gid))
+	return isMember && dir.Mode()&fs.ModeSetgid != 0 && dir.Mode()&0o022 == 0o020
 }
 
 // checkForeignFiles refuses a directory that no node has used, if the node would destroy a file in it.

@@ -1,6 +1,8 @@
 package node_test
 
 import (
+	"cmp"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -46,7 +48,7 @@ func TestLocalNodeOpensCopyWithoutAdoptingIt(t *testing.T) {
 		n.Close()
 		awaitText(t, logged, "copied or restored")
 		_, err := startSingle(t, dir)
-		expect.Error(t, err, "node adopt")
+		expect.Error(t, err, "nodes adopt")
 		_, err = identity.Adopt(dir)
 		expect.NoError(t, err)
 		_, err = startSingle(t, dir)
@@ -156,4 +158,47 @@ func TestDirectoryBelowUnreadableParent(t *testing.T) {
 	expect.NoError(t, os.Chmod(parent, 0o600))
 	_, err := node.StartLocal(t.Context(), parent+"/data")
 	expect.Error(t, err, "chmod +x")
+}
+
+func TestOnlyTheNodesOwnDirectoryGetsItsModeBack(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		hasState bool
+		mode     fs.FileMode
+		want     fs.FileMode // 0 if the directory is refused
+	}{
+		"after fsGroup":        {true, fs.ModeSetgid | 0o770, 0o700},
+		"readable by others":   {true, fs.ModeSetgid | 0o775, 0o755},
+		"without state":        {false, fs.ModeSetgid | 0o770, 0},
+		"without setgid":       {true, 0o770, 0},
+		"writable by everyone": {true, fs.ModeSetgid | 0o777, 0},
+	} {
+		volume := t.TempDir()
+		expect.NoError(t, os.Chmod(filepath.Dir(volume), 0o755))
+		expect.NoError(t, os.Chmod(volume, 0o755))
+		dir := filepath.Join(volume, "state")
+		expect.NoError(t, os.Mkdir(dir, 0o700))
+		if c.hasState {
+			startLocal(t, dir).Close()
+		}
+		expect.NoError(t, os.Chmod(dir, c.mode))
+		n, err := node.StartLocal(t.Context(), dir)
+		if err == nil {
+			n.Close()
+		}
+		info, _ := os.Stat(dir)
+		if got := info.Mode() &^ fs.ModeDir; got != cmp.Or(c.want, c.mode) || (err == nil) != (c.want != 0) && !hasPrivateParent(volume) {
+			t.Errorf("%s: got the mode %s and the error %v", name, got, err)
+		}
+	}
+}
+
+// hasPrivateParent reports whether the temporary directory itself keeps the group out.
+func hasPrivateParent(dir string) bool {
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if info, err := os.Stat(dir); err == nil && info.Mode().Perm() == 0o700 {
+			return true
+		}
+	}
+	return false
 }

@@ -71,7 +71,9 @@ func Start(ctx context.Context, at Cluster, o Options) (*Handle, error) {
 	if err != nil {
 		return nil, err
 	}
-	return newHandle(at, name), nil
+	h := newHandle(at, name)
+	h.warnOfUnrunnableSchedules(ctx, o)
+	return h, nil
 }
 
 // Find returns a handle to an existing supervisor, including a stopped one whose record is retained
@@ -94,7 +96,11 @@ func (h *Handle) Apply(ctx context.Context, o Options) ([]Change, error) {
 	if err := h.setName(&o); err != nil {
 		return nil, err
 	}
-	return h.at.ApplyManifest(ctx, o)
+	changes, err := h.at.ApplyManifest(ctx, o)
+	if err == nil {
+		h.warnOfUnrunnableSchedules(ctx, o)
+	}
+	return changes, err
 }
 
 // Name returns the supervisor's name.

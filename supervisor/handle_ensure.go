@@ -51,6 +51,7 @@ func Ensure(ctx context.Context, at Cluster, o Options) (*Handle, error) {
 	if err != nil {
 		return nil, err
 	}
+	h.warnOfUnrunnableSchedules(ctx, o)
 	return h, nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"time"
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/node"
@@ -41,7 +42,8 @@ func Start(ctx context.Context, behaviors ...actor.Behavior) (nodes []*node.Node
 		starts.Go(func() { // a new cluster waits for all its servers
 			nodes[i], errs[i] = node.Start(ctx, node.Config{
 				Name: s.Name, DataDir: filepath.Join(dir, string(s.Name)), Servers: servers, Behaviors: registry,
-				RPC: node.RPCConfig{Listen: s.Addr, Listener: ports[i]},
+				RPC:      node.RPCConfig{Listen: s.Addr, Listener: ports[i]},
+				LeaseTTL: 10 * time.Second, // the nodes share Go's scheduler with the example's work
 			})
 		})
 	}

@@ -3,6 +3,7 @@
 //
 //	go run ./examples/jobs dev      start three nodes; then, in another terminal:
 //	go run ./examples/jobs deploy   start or update the functions
+//	jobs pod                        run a replica of the StatefulSet in the directory kubernetes
 //
 // JOBS_DIR is the directory that stands in for a database, by default jobs-data. JOBS_RELEASE selects
 // release 1, 2 or 3 of the program, and SUPNODE_ADDR the cluster to deploy to.
@@ -31,18 +32,28 @@ func main() {
 	if !ok {
 		log.Fatal("JOBS_RELEASE must be 1, 2 or 3")
 	}
-	if len(os.Args) != 2 || os.Args[1] != "deploy" {
+	var err error
+	switch strings.Join(os.Args[1:], " ") {
+	case "pod":
+		err = runPod(current)
+	case "deploy":
+		err = deployRelease(current)
+	default:
 		supnode.Main(current.behaviors...)
 	}
-	addrs := strings.Split(cmp.Or(os.Getenv("SUPNODE_ADDR"), "127.0.0.1:8101"), ",")
-	c, err := client.New(client.Config{Addrs: addrs, Token: os.Getenv("SUPNODE_TOKEN")})
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer c.Close()
-	if err := deploy(context.Background(), c, current.options); err != nil {
-		log.Fatal(err)
+}
+
+func deployRelease(current release) error {
+	addrs := strings.Split(cmp.Or(os.Getenv("SUPNODE_ADDR"), adminAddr), ",")
+	c, err := client.New(client.Config{Addrs: addrs, Token: os.Getenv("SUPNODE_TOKEN")})
+	if err != nil {
+		return err
 	}
+	defer c.Close()
+	return deploy(context.Background(), c, current.options)
 }
 
 // deploy runs once for each release, after every node has its binary.

@@ -43,6 +43,7 @@ func newOptions(consumer, channel string, args func(partition int) any) supervis
 	o := supervisor.Options{
 		Name:      "jobs",
 		Selector:  supervisor.LeastLoaded,
+		StopOrder: supervisor.StopTogether, // no consumer begins a job while the others finish theirs
 		Intensity: &supervisor.Intensity{MaxRestarts: 3, Within: supervisor.Of(10 * time.Second), Exceeded: supervisor.ExceededWait},
 		Children: []supervisor.ChildSpec{
 			{ID: "report", Behavior: "report", Schedule: nightly},

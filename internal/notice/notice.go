@@ -2,7 +2,10 @@
 // a method to their public API.
 package notice
 
-import "sync"
+import (
+	"encoding/json"
+	"sync"
+)
 
 // maxKeys bounds the keys that a Sink remembers. Beyond it, a warning can be repeated.
 const maxKeys = 1 << 14
@@ -10,6 +13,8 @@ const maxKeys = 1 << 14
 // Sink logs the warnings of one node or client. It is safe for concurrent use.
 type Sink struct {
 	Warn func(msg string, args ...any)
+	// CheckArgs reports whether this program can decode the arguments of one of its behaviors. It is nil for a client.
+	CheckArgs func(behavior string, args []json.RawMessage) error
 
 	mu   sync.Mutex // guards seen
 	seen map[any]bool

@@ -97,6 +97,9 @@ func (c *Courier) find(ctx context.Context, to actor.Ref, not actor.Incarnation)
 		return c.ask(ctx, to, not)
 	}
 	woken, release, err := c.system.Woken(to)
+	if errors.Is(err, actor.ErrClosed) {
+		return nil, c.closedErr()
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +111,7 @@ func (c *Courier) find(ctx context.Context, to actor.Ref, not actor.Incarnation)
 		at, found, err := c.dir.Find(ctx, to.Key(), not, woken)
 		switch {
 		case c.refusing.Load():
-			return nil, actor.ErrClosed
+			return nil, c.closedErr()
 		case err != nil:
 			return nil, err
 		case !found:
@@ -160,4 +163,12 @@ func timeoutError(ctx context.Context, why error) error {
 		return fmt.Errorf("%w: %w", actor.ErrTimeout, why)
 	}
 	return ctx.Err()
+}
+
+// closedErr returns actor.ErrClosed, with the cause if the directory knows one.
+func (c *Courier) closedErr() error {
+	if host, ok := c.dir.(interface{ ClosedErr() error }); ok {
+		return host.ClosedErr()
+	}
+	return actor.ErrClosed
 }

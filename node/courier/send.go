@@ -107,7 +107,7 @@ func (c *Courier) cast(ctx context.Context, m *message) (err error) {
 	var not actor.Incarnation
 	for {
 		if c.refusing.Load() {
-			return actor.ErrClosed
+			return c.closedErr()
 		}
 		r, previous := c.current(&m.to, not), err
 		if r == nil {
@@ -213,7 +213,7 @@ func (c *Courier) deliver(ctx context.Context, m *message) (a answer, err error)
 	var not actor.Incarnation // known to have exited
 	for {
 		if m.sent = false; c.refusing.Load() {
-			return a, actor.ErrClosed
+			return a, c.closedErr()
 		}
 		r := c.current(&m.to, not)
 		if r == nil {

@@ -199,6 +199,10 @@ func (m *Machine) examineSchedule(c *fsm.Child) *fsm.Command {
 		s.due.set(c.Key, min(next.At+delay, limit))
 		return nil
 	}
+	if st.Armed && spec.Overlap != sup.OverlapWait && m.mayHaveDied(c) { // a dead run must not make this one an overlap
+		s.review.set(c.Key, m.now+m.st.Lease().H)
+		return nil
+	}
 	if st.Armed {
 		advance.Due, advance.Missed = cal.WithGrace(spec.StartWithin()).Due(cursor, now, spec.StartWithin() > 0)
 	} else if gap := st.Gap; gap != nil {
@@ -206,6 +210,12 @@ func (m *Machine) examineSchedule(c *fsm.Child) *fsm.Command {
 		advance.Missed = cmp.Or(former, firstTime(spec, cursor, max(gap.Since, gap.Changed), now))
 	}
 	return &fsm.Command{AdvanceSchedule: advance}
+}
+
+// mayHaveDied reports whether c is placed on a node that is out of contact, but still has its session.
+func (m *Machine) mayHaveDied(c *fsm.Child) bool {
+	v := m.syncMemberByName(c.Node)
+	return v != nil && v.hasLiveSession(c.Session) && !v.connected()
 }
 
 // firstTime returns the first time of a schedule after both cursor and since, or 0 if there is none up

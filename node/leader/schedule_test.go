@@ -2,6 +2,7 @@ package leader
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -117,4 +118,38 @@ func TestClusterShutdownWaitsForRunsWithinItsTimeout(t *testing.T) {
 		w.run(second)
 	}
 	w.want(waited >= 10 && waited < 20, "children were stopped after %d of 20 s", waited)
+}
+
+// A time becomes due during an outage, while a run seems to be active on a node that has yet to reconnect.
+func TestOverlapIsDecidedOnceTheFateOfTheActiveRunIsKnown(t *testing.T) {
+	for _, c := range []struct {
+		reconnects bool
+		want       sup.RunStatus
+	}{{true, sup.RunSkipped}, {false, sup.RunActive}} {
+		w := commanders(t)
+		w.ask(applyJob(sup.Schedule{Cron: "@daily"}))
+		agreeOn := func(day int) {
+			w.step(TimeAgreed{Offset: time.Date(2030, 1, day, 12, 0, 0, 0, time.UTC).UnixNano() - w.now, Until: w.now + 60*second})
+			w.run(second)
+		}
+		w.settle()
+		agreeOn(1)
+		w.ask(fsm.Command{ControlSchedule: &fsm.ControlSchedule{Key: jobKey, Action: sup.ScheduleRun}})
+		w.settle()
+		w.report(jobKey, fsm.ReportRunning, "")
+		w.settle()
+		w.lead()
+		agreeOn(2)
+		if c.reconnects {
+			w.up(w.node(jobKey), lease.Held{Key: jobKey, Inc: w.st.Child(jobKey).Inc})
+			w.renew(w.node(jobKey), 2*second)
+			w.run(second)
+		} else {
+			w.run(5 * second)
+		}
+		midnight := time.Date(2030, 1, 2, 0, 0, 0, 0, time.UTC)
+		runs := w.st.Child(jobKey).Schedule.Runs()
+		i := slices.IndexFunc(runs, func(r sup.Run) bool { return r.ScheduledAt.Equal(midnight) })
+		w.want(i >= 0 && runs[i].Status == c.want, "reconnects %t: got the runs %+v", c.reconnects, runs)
+	}
 }

@@ -4,6 +4,7 @@ package lifetime
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -55,9 +56,22 @@ func (l *Lifetime) IsClosing() bool {
 	return poll.IsClosed(l.closing)
 }
 
-// ClosingErr returns the error for requests that the shutdown interrupts.
+// ClosingErr returns the error for requests that the shutdown interrupts. It gives the cause of a failure,
+// because a program without a logger has no other way to learn it.
 func (l *Lifetime) ClosingErr() error {
-	return sup.ShuttingDown(l.node)
+	p := sup.ShuttingDown(l.node)
+	if err := l.Failure(); err != nil {
+		p.Detail += ": " + err.Error()
+	}
+	return p
+}
+
+// WithFailure adds the cause to an error that a failure of the node may have brought about.
+func (l *Lifetime) WithFailure(err error) error {
+	if cause := l.Failure(); cause != nil {
+		return fmt.Errorf("%w: %s", err, cause)
+	}
+	return err
 }
 
 // Sleep waits for d. It returns an error if ctx is done or shutdown begins first.

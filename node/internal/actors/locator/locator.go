@@ -88,6 +88,9 @@ func (l *Locator) Close() {
 	l.refreshes.Wait()
 }
 
+// ClosedErr returns actor.ErrClosed, with the cause if the node has failed. The courier uses it too.
+func (l *Locator) ClosedErr() error { return l.life.WithFailure(actor.ErrClosed) }
+
 // Version implements courier.Directory.
 func (l *Locator) Version() uint64 {
 	if revision := l.node.StateRevision(); revision != 0 {
@@ -173,7 +176,7 @@ func (l *Locator) read(ctx context.Context, k actor.Key, stale bool) (Place, err
 	})
 	switch {
 	case err != nil && l.life.IsClosing():
-		return Place{}, actor.ErrClosed
+		return Place{}, l.ClosedErr()
 	case err != nil:
 		return Place{}, actorError(err)
 	}
@@ -259,7 +262,7 @@ func (l *Locator) Find(ctx context.Context, k actor.Key, not actor.Incarnation, 
 			p, _, _ = l.lookup(k) // not every change is an event
 			return courier.Place{}, false, waitError(ctx, p)
 		case <-l.life.Closing():
-			return courier.Place{}, false, actor.ErrClosed
+			return courier.Place{}, false, l.ClosedErr()
 		}
 	}
 }
@@ -324,7 +327,7 @@ func (l *Locator) poll(ctx context.Context, k actor.Key, not actor.Incarnation, 
 		case <-ctx.Done():
 			return courier.Place{}, false, waitError(ctx, last)
 		case <-l.life.Closing():
-			return courier.Place{}, false, actor.ErrClosed
+			return courier.Place{}, false, l.ClosedErr()
 		}
 	}
 }

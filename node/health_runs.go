@@ -1,0 +1,93 @@
+package node
+
+import (
+	"maps"
+	"time"
+
+	"github.com/supnode/supnode/fsm"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+const (
+	// waitingRunDelay is how long a run may wait for a node before that is logged.
+	waitingRunDelay = 5 * time.Second
+	// waitingRunInterval is the least time between two such lines about one child.
+	waitingRunInterval = 10 * time.Minute
+)
+
+// runLog logs the scheduled runs that do not succeed. Every server does so, because the node that had a run may be
+// lost. It belongs to the goroutine of observeEvents.
+type runLog struct {
+	server   *server
+	check    <-chan time.Time      // fires when checkWaiting is due; nil while there is nothing to check
+	dueAt    map[sup.Key]time.Time // when to check that the run of a child has found a node
+	loggedAt map[sup.Key]time.Time // within waitingRunInterval
+}
+
+func newRunLog(s *server) *runLog {
+	return &runLog{server: s, dueAt: map[sup.Key]time.Time{}, loggedAt: map[sup.Key]time.Time{}}
+}
+
+func (l *runLog) observe(e sup.Event) {
+	if e.Type != sup.EventRunStarted && e.Type != sup.EventRunFinished && e.Type != sup.EventRunSkipped {
+		return
+	}
+	k := sup.Key{Supervisor: e.Supervisor, Child: e.Child}
+	switch status := sup.RunStatus(e.Reason); status {
+	case sup.RunSucceeded, sup.RunCancelled:
+	case sup.RunFailed, sup.RunTimedOut, sup.RunLost, sup.RunMissed:
+		args := []any{"child", k.String(), "status", status, "scheduled_at", e.ScheduledAt}
+		if reason := l.causeOf(k, e); reason != "" {
+			args = append(args, "reason", reason)
+		}
+		l.server.node.log.Warn("scheduled run did not succeed", args...)
+	default: // a run has begun, or is skipped for one that may be waiting for a node
+		if _, awaited := l.dueAt[k]; !awaited {
+			l.dueAt[k] = time.Now().Add(waitingRunDelay)
+		}
+		if l.check == nil {
+			l.check = time.After(waitingRunDelay)
+		}
+	}
+}
+
+// causeOf returns why the run of an event did not succeed, or "" if that is not on record.
+func (l *runLog) causeOf(k sup.Key, e sup.Event) (cause string) {
+	l.server.replica.FSM.View(func(s *fsm.State) {
+		c := s.Child(k)
+		if c == nil || c.Schedule == nil || e.ScheduledAt == nil {
+			return
+		}
+		for _, run := range c.Schedule.Runs() {
+			if run.ID == e.Run && run.ScheduledAt.Equal(*e.ScheduledAt) {
+				cause = run.Cause
+			}
+		}
+	})
+	return cause
+}
+
+// checkWaiting logs the runs that no node can take, for example because none has registered their behavior.
+func (l *runLog) checkWaiting() {
+	maps.DeleteFunc(l.loggedAt, func(_ sup.Key, at time.Time) bool { return time.Since(at) >= waitingRunInterval })
+	for k, due := range l.dueAt {
+		if time.Now().Before(due) {
+			continue
+		}
+		delete(l.dueAt, k)
+		var reason string
+		l.server.replica.FSM.View(func(s *fsm.State) {
+			if c := s.Child(k); c != nil && c.Wants {
+				reason = c.PendingReason
+			}
+		})
+		if _, logged := l.loggedAt[k]; reason != "" && !logged {
+			l.loggedAt[k] = time.Now()
+			l.server.node.log.Warn("scheduled run cannot start", "child", k.String(), "reason", reason)
+		}
+	}
+	l.check = nil
+	if len(l.dueAt) > 0 {
+		l.check = time.After(waitingRunDelay)
+	}
+}

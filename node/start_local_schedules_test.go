@@ -1,0 +1,82 @@
+package node_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/virtualtime"
+)
+
+func TestLogShowsEveryRunThatDoesNotSucceed(t *testing.T) {
+	billing := actor.Func("billing", func(ctx context.Context, hours int) error {
+		if hours < 0 {
+			return errors.New("declined")
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(time.Duration(hours) * time.Hour):
+		}
+		return nil
+	})
+	for name, c := range map[string]struct {
+		behavior         string
+		arg              any
+		byEnsure, byRuns string
+	}{
+		"success":     {"billing", 0, "", ""},
+		"error":       {"billing", -1, "", "status=failed"},
+		"timeout":     {"billing", 1, "", "status=timed_out"},
+		"unknown":     {"biling", 0, "until a node registers", "scheduled run cannot start"},
+		"undecodable": {"billing", "one", "correct its arguments", "status=failed"},
+	} {
+		logged := captureLog(t)
+		virtualtime.Test(t, func(t *testing.T) {
+			n, err := node.StartLocal(t.Context(), t.TempDir(), billing)
+			expect.NoError(t, err)
+			defer n.Close()
+			schedule := &supervisor.Schedule{Cron: "1 0 * * *", Timeout: supervisor.Of(20 * time.Second)}
+			o := supervisor.Options{Name: "app", Children: []supervisor.ChildSpec{
+				{ID: "invoices", Behavior: c.behavior, Args: supervisor.Args(c.arg), Schedule: schedule},
+			}}
+			for range 2 {
+				_, err = supervisor.Ensure(t.Context(), n, o)
+				expect.NoError(t, err)
+			}
+			early := logged()
+			time.Sleep(2 * time.Minute)
+			for text, want := range map[string]string{early: c.byEnsure, logged(): c.byRuns} {
+				if want == "" && text != "" || want != "" && strings.Count(text, want) != 1 {
+					t.Errorf("%s: want one line with %q in:\n%s", name, want, text)
+				}
+			}
+		})
+	}
+}
+
+func TestLocalNodeFollowsALongDeadlineOfLeave(t *testing.T) {
+	t.Parallel()
+	virtualtime.Test(t, func(t *testing.T) {
+		var aborted error
+		n, err := node.StartLocal(t.Context(), t.TempDir(), actor.Func("export", func(ctx context.Context, _ struct{}) error {
+			<-ctx.Done()
+			time.Sleep(time.Minute)
+			aborted = actor.UntilKilled(ctx).Err()
+			return nil
+		}))
+		expect.NoError(t, err)
+		child := supervisor.ChildSpec{ID: "a", Behavior: "export", ShutdownTimeout: new(supervisor.Of(2 * time.Minute))}
+		_, err = supervisor.Ensure(t.Context(), n, supervisor.Options{Name: "app", Children: []supervisor.ChildSpec{child}})
+		expect.NoError(t, err)
+		time.Sleep(time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+		defer cancel()
+		expect.NoError(t, errors.Join(n.Leave(ctx), aborted))
+	})
+}

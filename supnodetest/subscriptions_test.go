@@ -1,0 +1,38 @@
+package supnodetest_test
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/supnodetest"
+	"github.com/supnode/supnode/test/expect"
+)
+
+func TestEverySubscriptionOfAnAgentGetsItsEvents(t *testing.T) {
+	t.Parallel()
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		const subscriptions = 10 * node.MaxWatchers
+		c := supnodetest.Start(t, 3, supnodetest.Agents(1))
+		n := c.Node("a1")
+		var told atomic.Int64
+		for range subscriptions {
+			defer n.OnLifecycleEvent(func(e supervisor.Event) {
+				if e.Type == supervisor.EventSupervisorStarted {
+					told.Add(1)
+				}
+			})()
+		}
+		for i, name := range []supervisor.Name{"a", "b"} {
+			time.Sleep(time.Second)
+			_, err := supervisor.Start(t.Context(), n, supervisor.Options{Name: name})
+			expect.NoError(t, err)
+			time.Sleep(100 * time.Millisecond) // less than a retry would take
+			if got, want := told.Load(), int64(i+1)*subscriptions; got != want {
+				t.Fatalf("the subscribers got %d of %d events", got, want)
+			}
+		}
+	})
+}
