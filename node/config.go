@@ -141,10 +141,17 @@ type ExecConfig struct {
 	Uploads   string // directory for the unpacked bundles; if empty, commands cannot use uploaded files
 	Volumes   string // existing directory for named volumes, outside DataDir; if empty, commands cannot have them
 
+	// MemoryReserve is the memory that commands must leave to the node, if it has a cgroup. The default is
+	// 48 MiB, and a negative value turns the reserve off.
+	MemoryReserve sup.Size
+
 	Containers ContainersConfig
 
 	DisableConsole bool // refuse `supnode exec` in the commands of this node
 }
+
+// defaultMemoryReserve holds the code that a node, its guardian and its proxy execute, and what they allocate in a burst.
+const defaultMemoryReserve = 48 << 20
 
 // FieldError describes an invalid Config field. Field is its path in the config file.
 type FieldError struct{ Field, Problem string }

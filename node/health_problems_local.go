@@ -23,6 +23,7 @@ func (n *Node) ownProblemKinds() []service.ProblemKind {
 		service.LocalProblem(health.DiskLow, n.lowDisks),
 		service.LocalProblem(health.Certificate, func() []string { return reload.Endings(n.access.Certificates(), time.Now()) }),
 		service.LocalProblem(health.Guardian, n.guardianFault),
+		service.LocalProblem(health.MemoryLow, n.lowMemory),
 		service.LocalProblem(health.Network, func() []string { return []string{n.networkWarning()} }),
 		n.serverProblem(health.Clocks, (*server).clockDisagreement),
 		service.LocalProblem(health.NoLeader, n.missingLeader),
@@ -87,6 +88,13 @@ func (n *Node) guardianFault() []string {
 	}
 	return []string{"the guardian still runs an earlier release; the host's next reboot replaces it, which is soon enough " +
 		"unless docs/operating/upgrading.md says otherwise for that release"}
+}
+
+func (n *Node) lowMemory() []string {
+	if n.exec == nil {
+		return nil
+	}
+	return []string{n.exec.Health().MemoryWarning}
 }
 
 func (n *Node) blockedLogs() []string {

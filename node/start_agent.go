@@ -139,6 +139,7 @@ func (n *Node) startAgent(h *inplace.Handover) (err error) {
 		Allow: n.cfg.Exec.Allow, DenyEnv: n.cfg.Exec.DenyEnv, Users: n.cfg.Exec.Users, Isolation: guardian.Isolation(n.cfg.Exec.Isolation), Cgroup: n.cfg.Exec.Cgroup,
 		Containers: n.images.Engine, Volumes: n.cfg.Exec.Containers.Volumes, Network: guardianNetwork{n.publisher, n.failures}, NamedVolumes: n.volumes,
 		Bundles: n.guardianBundles(), Door: n.commands.ServeChildSocket, Logger: n.log.Named("exec"),
+		MemoryReserve: cmp.Or(n.cfg.Exec.MemoryReserve, defaultMemoryReserve),
 	}
 	var exec *guardian.Runner
 	if h == nil {
@@ -188,7 +189,7 @@ func (n *Node) useBehaviors() {
 		registry = actor.NewRegistry()
 	}
 	n.newCourier()
-	monitors := monitor.New(adapter{n}, n.life, &n.callbacks)
+	monitors := monitor.New(adapter{n}, n.life, &n.callbacks, n.log)
 	log := logbridge.ToSlog(n.log.Named("actors"))
 	if n.cfg.local {
 		log = localtext.ActorLogger()

@@ -342,6 +342,7 @@ func (l *loader) exec() {
 		Volumes:    l.abs("exec.volumes", in.Volumes),
 		Logs:       guardian.LogConfig{MaxSize: int64(in.Logs.MaxSize), MaxFiles: in.Logs.MaxFiles, MaxAge: time.Duration(in.Logs.MaxAge), MaxTotal: int64(in.Logs.MaxTotal)}}
 	l.out.Node.Exec.DisableConsole = in.DisableConsole
+	l.out.Node.Exec.MemoryReserve = l.memoryReserve(in.MemoryReserve)
 	if err := guardian.Deny(in.DenyEnv).Check(); err != nil {
 		l.errorf("exec.deny_env", "%s", err)
 	}
@@ -385,4 +386,15 @@ func (l *loader) valid() {
 	for _, wrong := range l.out.Node.Wrong() {
 		l.errorf(wrong.Field, "%s", wrong)
 	}
+}
+
+// memoryReserve converts exec.memory_reserve for node.ExecConfig.
+func (l *loader) memoryReserve(text string) (size sup.Size) {
+	switch text = cmp.Or(text, "48MiB"); {
+	case text == "off":
+		size = -1
+	case size.UnmarshalText([]byte(text)) != nil || size < 1<<20:
+		l.errorf("exec.memory_reserve", "%.40q must be a size of at least 1MiB, such as 64MiB, or off", text)
+	}
+	return size
 }

@@ -84,6 +84,8 @@ type execBlock struct {
 	Uploads   string   `yaml:"uploads" doc:"Directory for unpacked bundles, which every local user can read. If it is set, operators can run any code on this node, whatever exec.allow says. See docs/guides/bundles.md."`
 	Volumes   string   `yaml:"volumes" doc:"Directory for named volumes, outside node.data_dir. The node never creates it, so that an unmounted disk is noticed. See docs/guides/volumes.md."`
 
+	MemoryReserve string `yaml:"memory_reserve" default:"48MiB" doc:"Memory that commands must leave to the node, or off. Requires a cgroup. See docs/operating/sizing.md."`
+
 	DisableConsole bool `yaml:"disable_console" default:"false" doc:"Refuse supnode exec in the commands of this node. See docs/guides/console.md."`
 
 	Containers containersPart `yaml:"containers" doc:"Containers, which need Podman and root. See docs/guides/containers.md."`

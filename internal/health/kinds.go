@@ -146,6 +146,11 @@ var (
 		Meaning: "A disk has reached its reserve, so it takes no new bundles or images.",
 		Remedy:  "free some space", OwnRemedy: true,
 	})
+	MemoryLow = declare(Kind{
+		Name: "memory_low", Severity: Warning, Title: "NODE is short of memory",
+		Meaning: "For a minute, the commands of a node have used part of [its reserve](sizing.md#small-hosts).",
+		Remedy:  "move a child to another node, or add memory", OwnRemedy: true,
+	})
 	Network = declare(Kind{
 		Name: "network", Severity: Warning, Title: "NODE reaches the servers too slowly",
 		Meaning: "Round trips to the servers are [too slow](network.md) for the lease, because of the network or a busy host.",

@@ -78,6 +78,7 @@ func (c *Config) complete() error {
 }
 
 func newRunner(c Config, sink func(agent.Event), timer int, alarm *boottime.Alarm, groups *cgroup.Tree, record *runrecord.Record) *Runner {
+	groups.SetReserve(int64(c.MemoryReserve))
 	r := &Runner{
 		config:     c,
 		sink:       sink,
@@ -94,6 +95,7 @@ func newRunner(c Config, sink func(agent.Event), timer int, alarm *boottime.Alar
 		tasks:      map[id]*task{},
 		byPID:      map[int]*task{},
 		byMark:     map[mark.Command]*task{},
+		keptGuests: map[int]bool{},
 		scanLock:   make(chan struct{}, 1),
 	}
 	r.leased, r.cancelLeased = context.WithCancel(context.Background())
@@ -101,8 +103,9 @@ func newRunner(c Config, sink func(agent.Event), timer int, alarm *boottime.Alar
 	return r
 }
 
-// begin starts the event loop and the second fence.
+// begin starts the event loop, the second fence and the cap on the commands' memory.
 func (r *Runner) begin() {
+	r.work.Go(func() { r.cgroups.KeepReserve(r.quit) })
 	r.work.Go(r.watchFence)
 	go r.run()
 }

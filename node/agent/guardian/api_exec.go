@@ -44,18 +44,20 @@ func (r *Runner) Exec(ctx context.Context, k sup.Key, inc sup.Incarnation, q con
 		}
 		r.interruptPause(found, "was entered with exec")
 		t, g.number = found, r.loop.nextNumber()
-		r.loop.guests[g.number] = g
+		r.loop.guests[g.number], g.isKept = g, t.spawn.Keep
+		t.process.guests.Add(1)
 		// The CLI's `supnode apply` runs a slow health check again through Exec, to show its output. The
 		// arguments of such a check can refer to the command's arg_secrets.
 		q.Command = secret.ExpandArgs(q.Command, argSecrets)
 		if t.isContainer() {
-			enter = t.prepareExec()
+			enter = t.prepareExec(r.cgroupOf(t))
 		}
 	})
 	if t == nil {
 		return 0, refusal
 	}
-	defer r.inLoop(func() { delete(r.loop.guests, g.number) })
+	defer t.process.guests.Add(-1)
+	defer r.inLoop(func() { r.forgetGuest(g) })
 	if s.Mask != nil {
 		*s.Mask = t.mask()
 	}
@@ -103,7 +105,7 @@ func (r *Runner) execOnHost(ctx context.Context, t *task, g *guest, command, env
 			r.interruptPause(t, "was entered with exec")
 			spawn.ID, spawn.Of = g.number, t.number
 			g.spawn = wire.Spawn{Path: spawn.Path, Dir: spawn.Dir}
-			err = r.guardian.spawnWith(&spawn, s, t.cgroup)
+			err = r.guardian.spawnWith(&spawn, s, r.cgroupOf(t))
 		}
 	})
 	if err != nil {

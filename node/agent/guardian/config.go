@@ -40,6 +40,9 @@ type Config struct {
 	Executable string       // the guardian's binary; default this program
 	Logger     hclog.Logger // default none
 
+	// MemoryReserve is the memory that commands must leave free, if the cgroup can enforce that. It is off unless positive.
+	MemoryReserve sup.Size
+
 	// Bundles is nil if commands cannot use uploaded files.
 	Bundles Bundles
 	// Containers is nil if commands cannot have an image. Volumes lists the paths that they may mount.
@@ -130,6 +133,8 @@ type Health struct {
 	Alive    bool // the guardian process is running
 	Fenced   bool // the session is over: nothing may run
 	Commands int  // commands that have not exited
+
+	MemoryWarning string // why Config.MemoryReserve is not kept, or empty
 }
 
 // ErrPauseTooLong is returned by Runner.Pause if its work has not ended in time.

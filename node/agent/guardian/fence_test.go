@@ -4,15 +4,19 @@ package guardian
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"os"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/supnode/supnode/internal/console"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
+	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
@@ -309,5 +313,39 @@ func TestA6CommandsDieAtDeadlineOfStoppedSupnode(t *testing.T) {
 	await.True(t, "the lapse and the exits are reported", func() bool { return l.countEvents("GuardianLapsed") == 1 && l.countEvents("Ended") == 3 })
 	if l.countEvents("GuardianLost") != 0 {
 		t.Error("the guardian was killed although it fenced in time")
+	}
+}
+
+func TestA3GuestsShareTheFateOfTheirCommand(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
+	for _, keep := range []bool{true, false} {
+		r := newRig(t)
+		l := r.startLauncher(launcherOf(launcher, slowWorker), keep)
+		null := must(os.OpenFile(os.DevNull, os.O_RDWR, 0))
+		defer null.Close()
+		ctx, cancel := context.WithCancel(t.Context())
+		var guest sync.WaitGroup
+		guest.Go(func() {
+			_, _ = r.Exec(ctx, l.spawn.Key, l.spawn.Inc, console.ExecRequest{Command: []string{"/bin/sleep", "1000"}}, console.Streams{Files: [3]*os.File{null, null, null}})
+		})
+		await.True(t, "the guest runs", func() (runs bool) {
+			r.inLoop(func() { runs = len(proc.Children(r.guardian.process.Pid)) == 2 && (!keep || len(r.keptGuests) == 1) })
+			return runs
+		})
+		g := r.suspendGuardian()
+		if !keep { // as in a container, whose guests the walk of the guardian's descendants misses
+			for _, pid := range proc.Children(g) {
+				must(0, syscall.Kill(-pid, syscall.SIGKILL))
+			}
+			await.True(t, "the worker is dead", func() bool { return !alive(l.worker) })
+		}
+		if verified := r.VerifyFence(); verified != keep {
+			t.Errorf("with the guest of a command whose keep is %t, verified is %t", keep, verified)
+		}
+		must(0, syscall.Kill(g, syscall.SIGCONT))
+		cancel()
+		guest.Wait()
 	}
 }

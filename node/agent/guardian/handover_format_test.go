@@ -55,6 +55,8 @@ func TestEveryTaskFieldIsSavedOrTransient(t *testing.T) {
 		{reflect.TypeFor[startState](), ofTask, "timer reportTimer lastReport"}, // a slow start is reported once more
 		{reflect.TypeFor[processState](), ofTask,
 			"mayExist " + // follows from Running
+				"predatesCap " + // follows from the cgroup of the process
+				"guests " + // a restart ends them
 				"podmanBy " + // the wait for Podman begins again
 				"hostPID " + // a cache
 				"entering"}, // counts the programs of exec, which a restart ends

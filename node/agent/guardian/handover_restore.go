@@ -54,7 +54,7 @@ func (r *Runner) restore(s *savedTask, h *inplace.Handover, gap int64) error {
 	}
 	t.process = processState{
 		mayExist: true, startedAt: time.Now().Add(-p.Ran - time.Duration(gap)),
-		signals: p.Signals, escaped: p.Escaped, suspended: p.Suspended,
+		signals: p.Signals, escaped: p.Escaped, suspended: p.Suspended, predatesCap: !r.cgroups.Caps(p.PID),
 	}
 	t.stop.begun, t.stop.signalled = p.Asked, p.Signalled
 	t.kill.failure, t.kill.detail = p.Hung, p.Forced

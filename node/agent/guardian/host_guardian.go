@@ -43,7 +43,7 @@ const (
 // guardian is the runner's handle on a guardian process.
 type guardian struct {
 	process *os.Process
-	cgroup  *cgroup.Group // contains the guardian and commands without limits; may be nil
+	cgroup  *cgroup.Group // contains the guardian; may be nil
 	conn    *net.UnixConn
 	reports chan wire.Report // closed after the process is reaped and its reports are read
 	since   time.Time

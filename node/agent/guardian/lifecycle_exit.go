@@ -29,9 +29,11 @@ func (r *Runner) cleanUp(t *task, status syscall.WaitStatus, fenced bool) {
 	delete(r.loop.sentTasks, t.number)
 	t.phase, t.exit.status, t.exit.fenced = phaseCleaning, status, fenced
 	priorOOMKills := t.exit.priorOOMKills
+	// conmon reports the signal that ended a container as a shell does.
+	wasKilled := diedOfSIGKILL(status) || t.isContainer() && status.ExitStatus() == 128+int(syscall.SIGKILL)
 	r.background(func() {
 		limitHit := t.cgroup.Kill(r.quit)
-		if limitHit == "" && unexpected && diedOfSIGKILL(status) && r.oomCounter.kills(uncached) > priorOOMKills {
+		if limitHit == "" && unexpected && wasKilled && r.oomCounter.kills(uncached) > priorOOMKills {
 			limitHit = outOfMemory
 		}
 		tail := &outputTail{}
@@ -117,6 +119,7 @@ func (r *Runner) finish(t *task, e agent.Ended) {
 		}
 	}
 	t.phase = phaseFinished
+	r.cgroups.AdjustCap()
 	r.untrack(t)
 	delete(r.loop.sentTasks, t.number)
 	r.mu.Lock()

@@ -66,7 +66,7 @@ func (r *Runner) runProbe(p *probe) {
 	p.number = r.loop.nextNumber()
 	request := *p.spawnRequest()
 	request.ID, request.Of = p.number, p.task.number
-	if err := r.guardian.spawn(&request, p.output, p.task.cgroup); err != nil {
+	if err := r.guardian.spawn(&request, p.output, r.cgroupOf(p.task)); err != nil {
 		p.output.discard()
 		r.queueCommandResult(p, err.Error())
 		return
@@ -87,7 +87,7 @@ func (r *Runner) runContainerProbe(p *probe) {
 	process := podman.Process{Args: p.schedule.spec.Command, Env: []string{envProbe + "=" + what}, Stdout: tail, Stderr: tail}
 	ctx, cancel := context.WithCancel(r.probeContext(p.task))
 	p.cancel = cancel
-	run := p.task.prepareExec()
+	run := p.task.prepareExec(r.cgroupOf(p.task))
 	r.runningProbes.Add(1)
 	r.background(func() {
 		defer r.runningProbes.Add(-1)

@@ -113,7 +113,7 @@ func (r *Runner) sendSpawn(t *task) {
 	t.process.mayExist = true
 	r.mu.Unlock()
 	streams := r.streamsOf(t)
-	if err := r.guardian.spawn(&t.start.request, t.output, t.cgroup, streams...); err != nil {
+	if err := r.guardian.spawn(&t.start.request, t.output, r.cgroupOf(t), streams...); err != nil {
 		r.finish(t, t.initFailed(err.Error()))
 		return
 	}

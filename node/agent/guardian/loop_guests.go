@@ -23,6 +23,10 @@ func (r *Runner) onGuestReport(msg wire.Report) {
 			r.finishGuest(g, errNotRunning)
 		} else if s.PID == 0 {
 			r.finishGuest(g, console.StartError(startFailure(*s, g.spawn)))
+		} else if g.isKept {
+			r.mu.Lock()
+			g.pid, r.keptGuests[s.PID] = s.PID, true
+			r.mu.Unlock()
 		}
 	}
 	if e := msg.Exit; e != nil && r.loop.guests[e.ID] != nil {
@@ -36,8 +40,16 @@ func (r *Runner) onGuestReport(msg wire.Report) {
 	}
 }
 
-func (r *Runner) finishGuest(g *guest, err error) {
+func (r *Runner) forgetGuest(g *guest) {
 	delete(r.loop.guests, g.number)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.keptGuests, g.pid)
+	g.pid = 0
+}
+
+func (r *Runner) finishGuest(g *guest, err error) {
+	r.forgetGuest(g)
 	g.err = err
 	close(g.done)
 }

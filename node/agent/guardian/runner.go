@@ -64,9 +64,10 @@ type Runner struct {
 	tasks        map[id]*task       // bounded by wire.MaxCommands
 	byPID        map[int]*task      // running tasks
 	byMark       map[mark.Command]*task
-	unprepared   []*task   // new tasks for the event loop
-	touched      []*task   // tasks with requests for the event loop
-	guardian     *guardian // nil while it is being replaced; only the event loop writes it
+	keptGuests   map[int]bool // the PIDs of the guests of keep commands
+	unprepared   []*task      // new tasks for the event loop
+	touched      []*task      // tasks with requests for the event loop
+	guardian     *guardian    // nil while it is being replaced; only the event loop writes it
 
 	loop loop // owned by the event loop
 }
@@ -129,6 +130,8 @@ func (l *loop) init() {
 // A guest is a program that runs in the context of a task on behalf of a client. The event loop owns it.
 type guest struct {
 	number uint64 // ID in guardian messages
+	pid    int    // on the host, once the guardian has reported it
+	isKept bool   // its command outlasts the lease
 	spawn  wire.Spawn
 	cancel context.CancelCauseFunc
 	done   chan struct{} // closed when the guardian has none of its processes

@@ -12,6 +12,7 @@ import (
 
 	"github.com/supnode/supnode/internal/podman"
 	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/cgroup"
 	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
 	"golang.org/x/sys/unix"
 )
@@ -78,9 +79,9 @@ func (r *Runner) containerID(spawn agent.Spawn) podman.ID {
 
 // prepareExec runs in the event loop, and prepares to enter a container (see podman.Exec). The caller must
 // call the returned function exactly once, because a pause waits for it.
-func (t *task) prepareExec() func(context.Context, podman.Process) (int, error) {
+func (t *task) prepareExec(in *cgroup.Group) func(context.Context, podman.Process) (int, error) {
 	conmon := t.process.pid
-	group, err := t.openCgroup()
+	group, err := openCgroup(in)
 	t.process.entering.Add(1)
 	return func(ctx context.Context, p podman.Process) (int, error) {
 		p.Forked = sync.OnceFunc(func() { t.process.entering.Add(-1) })
@@ -93,16 +94,15 @@ func (t *task) prepareExec() func(context.Context, podman.Process) (int, error) 
 	}
 }
 
-// openCgroup returns a descriptor of the task's cgroup that outlives the task, or nil if the task has no
-// cgroup.
-func (t *task) openCgroup() (*os.File, error) {
+// openCgroup returns a descriptor of a cgroup that outlives its task, or nil if g is nil.
+func openCgroup(g *cgroup.Group) (*os.File, error) {
 	switch {
-	case t.cgroup == nil:
+	case g == nil:
 		return nil, nil
-	case t.cgroup.Frozen(): // the fork would block
+	case g.Frozen(): // the fork would block
 		return nil, errors.New("the command's cgroup is frozen")
 	}
-	fd, err := unix.FcntlInt(uintptr(t.cgroup.FD()), unix.F_DUPFD_CLOEXEC, 0)
+	fd, err := unix.FcntlInt(uintptr(g.FD()), unix.F_DUPFD_CLOEXEC, 0)
 	if err != nil {
 		return nil, os.NewSyscallError("dup", err)
 	}

@@ -158,16 +158,19 @@ func (r *Runner) verifyFence() bool {
 		return false
 	}
 	for _, t := range r.tasks {
-		if !t.spawn.Keep && t.process.mayExist && t.process.pid == 0 { // the guardian may be about to fork it
+		mayBeForked := t.process.mayExist && t.process.pid == 0
+		hasGuests := t.process.guests.Load() > 0 // those in a container do not descend from the guardian
+		if !t.spawn.Keep && (mayBeForked || hasGuests) {
 			return false
 		}
 	}
 	isKept := func(root int) bool {
-		t := r.byPID[r.guardianPIDOf(root)]
+		pid := r.guardianPIDOf(root)
+		t := r.byPID[pid]
 		if t == nil {
 			t = r.byMark[mark.ReadCommand(root, g.lockLimit)&^mark.Probe]
 		}
-		return t != nil && t.spawn.Keep
+		return t != nil && t.spawn.Keep || r.keptGuests[pid]
 	}
 	if !proc.AllKilled(g.process.Pid, isKept) {
 		return false

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/supnode/supnode/node/agent/guardian/internal/cgroup"
 	"github.com/supnode/supnode/node/agent/guardian/internal/mark"
 	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
 )
@@ -54,6 +55,14 @@ func (r *Runner) rootOwner(g *guardian, root int) *task {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.byMark[m&^mark.Probe]
+}
+
+// cgroupOf returns the cgroup for the processes of a task, including its probes and guests, or nil for the guardian's.
+func (r *Runner) cgroupOf(t *task) *cgroup.Group {
+	if t.cgroup != nil || t.process.predatesCap {
+		return t.cgroup
+	}
+	return r.cgroups.Shared()
 }
 
 // guardianPIDOf returns the PID under which the guardian knows one of its children.

@@ -41,6 +41,7 @@ func (r *Runner) setUp(p *preparedTask) (err error) {
 		return err
 	}
 	p.credentials = newCredentials(t.spawn.Spawn, secret.FindAll(p.request.Env))
+	r.cgroups.AdjustCap()
 	p.cgroup, err = r.confine(p.program.Limits, t.spawn.Inc)
 	if err != nil {
 		return err

@@ -29,8 +29,11 @@ type processState struct {
 	// Runner.mu guards these.
 	signals []unix.Signal // waiting to be sent; at most maxSignals
 	escaped bool          // a process was seen outside the cgroup that enforces its limits
+	// predatesCap means that the command started without the cap on memory, which therefore has no room for its probes.
+	predatesCap bool
 
 	entering atomic.Int32 // programs that are about to be forked into its container
+	guests   atomic.Int32 // calls of Exec that have not returned
 }
 
 func (p *processState) runTime() time.Duration { return time.Since(p.startedAt) }

@@ -57,13 +57,27 @@ func TestContainersNeverOverlap(t *testing.T) {
 	})
 	s.StopRegistry()
 	restart := (*cluster.Node).Start
+	// The container has its own session, so the node cannot verify this fence (A3). It kills the guardian, or exits.
+	stopGuardianAndPartition := func(n *cluster.Node) error {
+		n.ExpectExit()
+		_, err := n.PauseGuardian()
+		h.Net.Isolate(n.Name)
+		return err
+	}
+	rejoin := func(n *cluster.Node) error {
+		if err := h.Net.Join(); err != nil || n.Running() {
+			return err
+		}
+		return n.Start()
+	}
 	for _, fault := range []struct {
 		name         string
 		inject, heal func(*cluster.Node) error
 	}{
 		{"kill", (*cluster.Node).Kill, restart},
 		{"pause", (*cluster.Node).Pause, (*cluster.Node).Resume},
-		{"partition", func(n *cluster.Node) error { h.Net.Isolate(n.Name); return nil }, func(*cluster.Node) error { return h.Net.Join() }},
+		{"partition", func(n *cluster.Node) error { h.Net.Isolate(n.Name); return nil }, rejoin},
+		{"stop the guardian of, and partition", stopGuardianAndPartition, rejoin},
 		{"kill the guardian of", (*cluster.Node).KillGuardian, func(*cluster.Node) error { return nil }},
 	} {
 		var victim sup.ChildInfo

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/node/internal/lifetime"
 	sup "github.com/supnode/supnode/supervisor"
@@ -19,6 +20,8 @@ const (
 	lookupWait = time.Second
 	// retryInterval is the pause after a failed request.
 	retryInterval = 200 * time.Millisecond
+	// warnAfter is how long requests may fail before that is logged.
+	warnAfter = 30 * time.Second
 	// maxQueued limits the events queued for one monitor. One that falls behind rereads the child.
 	maxQueued = 1024
 )
@@ -38,6 +41,8 @@ type Hub struct {
 	cluster Cluster
 	life    *lifetime.Lifetime
 	tasks   *lifetime.Group
+	log     hclog.Logger
+	warned  atomic.Bool // no request has succeeded since the last warning
 	slow    atomic.Bool // a lookup timed out; new monitors do not block until one succeeds
 
 	mu       sync.Mutex // guards what follows, and the queues of the watchers
@@ -52,8 +57,8 @@ type feed struct {
 }
 
 // New returns a Hub whose goroutines run in tasks.
-func New(c Cluster, life *lifetime.Lifetime, tasks *lifetime.Group) *Hub {
-	return &Hub{cluster: c, life: life, tasks: tasks, watchers: map[sup.Key]map[*watcher]struct{}{}}
+func New(c Cluster, life *lifetime.Lifetime, tasks *lifetime.Group, log hclog.Logger) *Hub {
+	return &Hub{cluster: c, life: life, tasks: tasks, log: log, watchers: map[sup.Key]map[*watcher]struct{}{}}
 }
 
 // Monitor implements actor.Options.Monitor.
@@ -205,11 +210,16 @@ func (h *Hub) run(ctx context.Context, w *watcher) {
 
 // retry calls f until it succeeds. It reports false if ctx or the node ends first.
 func (h *Hub) retry(ctx context.Context, f func() error) bool {
-	for f() != nil {
+	began := time.Now()
+	for err := f(); err != nil; err = f() {
+		if time.Since(began) >= warnAfter && !h.warned.Swap(true) {
+			h.log.Warn("monitors cannot read the state of the cluster, and keep trying", "error", err)
+		}
 		if h.life.Sleep(ctx, retryInterval) != nil {
 			return false
 		}
 	}
+	h.warned.Store(false)
 	return true
 }
 

@@ -198,7 +198,7 @@ func restoreAccess(parent int, name string, need uint32) {
 // note describes the limit that the cgroup hit, or returns "".
 func (c *Group) note() string {
 	switch {
-	case c.limits.Memory > 0 && c.count("memory.events", "oom_kill") > 0:
+	case c.limits.Memory > 0 && c.count("memory.events", "oom_kill") > 0 && c.count("memory.events", "oom") > 0: // not at an outer limit
 		return fmt.Sprintf("killed by the kernel: it used more memory than its limit of %s", c.limits.Memory)
 	case c.limits.PIDs > 0 && c.count("pids.events", "max") > 0:
 		return fmt.Sprintf("reached its limit of %d processes", c.limits.PIDs)

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -35,14 +36,24 @@ const (
 	askWithin = 2 * time.Second
 )
 
-// Tree manages a node's cgroups: one per guardian, shared by commands without limits, and one
-// per incarnation with limits. Cgroups are never reused.
+// Tree manages a node's cgroups: one per guardian, and one per incarnation with limits. The other commands
+// share a cgroup, which is the guardian's unless the node keeps a reserve of memory. Cgroups are never reused.
 type Tree struct {
 	dir         string // parent directory; empty if cgroups are unavailable
 	why         string // why they are unavailable
 	controllers []string
 	last        atomic.Uint64
 	log         hclog.Logger
+
+	// SetReserve sets these three.
+	capped        string // the parent of the commands' cgroups; empty without a reserve
+	reserve       int64
+	memoryChanged chan struct{}
+
+	hasMemoryLimits atomic.Bool // a command had one, and so could not swap
+	reserveWarning  atomic.Pointer[string]
+	mu              sync.Mutex // guards shared
+	shared          *Group
 }
 
 // Open sets up the node's cgroup. A failure is reported later, to commands that have limits.
@@ -106,10 +117,16 @@ func (g *Tree) root() *Group { return &Group{dir: g.dir, fd: -1, log: g.log} }
 
 // KillAll kills processes until all the cgroups are empty. It leaves empty cgroups usable.
 func (g *Tree) KillAll(quit <-chan struct{}) {
-	entries, _ := os.ReadDir(g.dir)
-	for _, e := range entries {
-		if e.IsDir() {
-			(&Group{dir: filepath.Join(g.dir, e.Name()), log: g.log}).Kill(quit)
+	if g.dir == "" {
+		return
+	}
+	g.dropShared().End(quit)
+	for _, dir := range []string{g.dir, filepath.Join(g.dir, commandsDir)} {
+		entries, _ := os.ReadDir(dir)
+		for _, e := range entries {
+			if e.IsDir() && e.Name() != commandsDir {
+				(&Group{dir: filepath.Join(dir, e.Name()), log: g.log}).Kill(quit)
+			}
 		}
 	}
 }
@@ -117,6 +134,7 @@ func (g *Tree) KillAll(quit <-chan struct{}) {
 // Close removes the node's cgroups, which must be empty.
 func (g *Tree) Close() {
 	if g.dir != "" {
+		g.dropShared().Remove()
 		g.root().Remove()
 	}
 }
@@ -137,6 +155,9 @@ func (g *Tree) ForCommand(l *sup.Limits, inc sup.Incarnation) (*Group, error) {
 			return nil, fmt.Errorf("cannot enforce limits on this node: its cgroup v2 has no controller %s; delegate it, or disable cgroup v1 (systemd.unified_cgroup_hierarchy=1)", c.name)
 		}
 	}
+	if l.Memory > 0 {
+		g.hasMemoryLimits.Store(true)
+	}
 	return g.Create(strconv.FormatUint(inc.Token(), 10), *l)
 }
 
@@ -145,7 +166,7 @@ func (g *Tree) ForGuardian(guardian int) *Group {
 	if g.dir == "" {
 		return nil
 	}
-	c, err := g.Create("guardian", sup.Limits{})
+	c, err := g.createIn(g.dir, "guardian", sup.Limits{})
 	if err == nil {
 		err = write(c.dir, "cgroup.procs", strconv.Itoa(guardian))
 		if err == nil {
@@ -157,16 +178,21 @@ func (g *Tree) ForGuardian(guardian int) *Group {
 	return nil
 }
 
-// Create creates a cgroup with a fresh name: a cgroup that was killed also kills processes cloned
-// into it later.
+// Create creates a cgroup for commands.
 func (g *Tree) Create(name string, l sup.Limits) (*Group, error) {
+	return g.createIn(cmp.Or(g.capped, g.dir), name, l)
+}
+
+// createIn creates a cgroup with a fresh name: a cgroup that was killed also kills processes cloned
+// into it later.
+func (g *Tree) createIn(parent, name string, l sup.Limits) (*Group, error) {
 	c, err := &Group{limits: l, fd: -1, log: g.log}, error(unix.EEXIST)
 	for errors.Is(err, unix.EEXIST) { // skip the names of cgroups that could not be removed
-		c.dir = filepath.Join(g.dir, fmt.Sprintf("%s-%d", name, g.last.Add(1)))
+		c.dir = filepath.Join(parent, fmt.Sprintf("%s-%d", name, g.last.Add(1)))
 		err = unix.Mkdir(c.dir, 0o755)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot create a cgroup in %s: %w", g.dir, err)
+		return nil, fmt.Errorf("cannot create a cgroup in %s: %w", parent, err)
 	}
 	err = c.limit()
 	if err != nil {
