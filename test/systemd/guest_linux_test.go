@@ -13,10 +13,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func skipUnlessGuest(t *testing.T) {
+func skipUnlessGuest(t *testing.T, memory size) {
 	t.Helper()
-	if os.Getenv(envGuest) == "" {
-		t.Skip("runs only in the guest of TestInGuest")
+	if size(os.Getenv(envGuest)) != memory {
+		t.Skipf("runs only in the guest with %s MiB", memory)
 	}
 }
 
@@ -35,13 +35,19 @@ func eventually(t *testing.T, script string, args ...string) {
 // startNode runs node nI in a copy of the packaged unit with more [Service] settings. n1 is the server.
 func startNode(t *testing.T, i int, settings ...string) {
 	t.Helper()
-	skipUnlessGuest(t)
+	skipUnlessGuest(t, usual)
+	startNodeWith(t, i, "lease_ttl: 60s, heartbeat_interval: 5s", "", settings...)
+}
+
+// startNodeWith also takes further keys of the blocks cluster and exec.
+func startNodeWith(t *testing.T, i int, cluster, exec string, settings ...string) {
+	t.Helper()
 	name := fmt.Sprint("n", i)
 	config := fmt.Sprintf(`node: {name: n%[1]d, data_dir: /var/lib/n%[1]d}
-cluster: {servers: [{name: n1, addr: "127.0.0.1:7101"}], lease_ttl: 60s, heartbeat_interval: 5s}
+cluster: {servers: [{name: n1, addr: "127.0.0.1:7101"}], %[2]s}
 rpc: {listen: "127.0.0.1:710%[1]d"}
 admin: {listen: "127.0.0.1:810%[1]d"}
-exec: {enabled: true, allow: ["/**"]}`, i)
+exec: {enabled: true, allow: ["/**"], %[3]s}`, i, cluster, exec)
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log(sh(t, `journalctl --no-pager --lines 60 --unit $1`, name))
@@ -154,7 +160,7 @@ func TestPrivilegedProcessesDieWithTheNode(t *testing.T) {
 }
 
 func TestKeysAndTokensSurvivePowerFailure(t *testing.T) {
-	skipUnlessGuest(t)
+	skipUnlessGuest(t, usual)
 	// With EXT4_GOING_FLAGS_NOLOGFLUSH, EXT4_IOC_SHUTDOWN discards all that was not synced.
 	const shutdown, noLogFlush = 0x8004587d, 2
 	sh(t, `truncate -s 16M /root/fs; mkfs.ext4 -q /root/fs; mount -o loop,commit=600 /root/fs /mnt`)

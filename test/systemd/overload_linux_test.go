@@ -1,0 +1,201 @@
+//go:build integration
+
+package systemd
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+)
+
+const (
+	// loadTime is how long a load runs that does not end by itself.
+	loadTime = 20 * time.Second
+	// leakTimeout bounds the time until the kernel kills a leak.
+	leakTimeout = 5 * time.Minute
+	// leakMargin is the available memory, in MiB, that the slow leak does not take at once.
+	leakMargin = 90
+)
+
+// An overload is a greedy command.
+type overload struct {
+	name, load      string
+	swap, container bool
+}
+
+func (o overload) leaks() bool { return o.load == "slow-leak" || o.load == "allocation" }
+
+var overloads = []overload{
+	{name: "slow-leak", load: "slow-leak"},
+	{name: "slow-leak-swap", load: "slow-leak", swap: true},
+	{name: "allocation", load: "allocation"},
+	{name: "allocation-swap", load: "allocation", swap: true},
+	{name: "container", load: "slow-leak", container: true},
+	{name: "container-swap", load: "slow-leak", container: true, swap: true},
+	{name: "threads", load: "threads"},
+	{name: "writes", load: "writes"},
+	{name: "log", load: "log"},
+}
+
+// The commands run on an agent with the default lease, because a single server needs nobody to renew its own.
+func TestGreedyCommandHarmsOnlyItself(t *testing.T) {
+	skipUnlessGuest(t, small)
+	for _, o := range overloads {
+		t.Run(o.name, func(t *testing.T) {
+			startNodeWith(t, 1, "", "")
+			flags := "-- " + loadProgram
+			if o.container {
+				flags = "--image /var/tmp/load.tar -- /load"
+				sh(t, `[ -e /var/tmp/load.tar ] || { tar -cC /usr/local/bin load | podman import -q - load; podman save -qo /var/tmp/load.tar load; }`)
+				startNodeWith(t, 2, "", "uploads: /var/lib/n2/uploads, containers: {images: [uploaded]}", sh(t, `cat /usr/share/supnode/containers.conf`))
+			} else {
+				startNodeWith(t, 2, "", "")
+			}
+			neighbors := newNeighbors(t)
+			sh(t, `supnode run web --node n2 -- /bin/sh -c "$1" web; supnode run db --node n2 --on-disconnect keep -- /bin/sh -c "$1" db`, neighborScript)
+			node := sh(t, `systemctl show -P MainPID n2`)
+			size := neighbors.prepare(o)
+			sh(t, fmt.Sprintf(`supnode run greedy --node n2 --restart permanent --backoff-initial 10m %s load %s %d`, flags, o.load, size))
+			neighbors.watch(o)
+			if started := neighbors.report(); started != 2 {
+				t.Errorf("the two neighbors have started %d times", started)
+			}
+			if now := sh(t, `systemctl show -P MainPID n2`); now != node {
+				t.Error("the node has exited")
+			}
+			if lapses, _ := try(`journalctl _PID=$1 | grep 'lease lapsed'`, node); lapses != "" {
+				t.Error(lapses)
+			}
+			if o.leaks() {
+				eventually(t, `supnode ps greedy | grep memory`)
+			}
+		})
+	}
+}
+
+// Plain systemd is the reference for the neighbors' stall.
+func TestGreedyServiceUnderPlainSystemd(t *testing.T) {
+	skipUnlessGuest(t, small)
+	for _, o := range overloads {
+		if o.container || !o.leaks() {
+			continue
+		}
+		t.Run(o.name, func(t *testing.T) {
+			neighbors := newNeighbors(t)
+			t.Cleanup(func() { try(`systemctl stop web db greedy; systemctl reset-failed`) })
+			sh(t, `for name in web db; do echo "$1" > /run/$name; systemd-run --unit $name -p Restart=always /bin/sh /run/$name; done`, neighborScript)
+			sh(t, fmt.Sprintf(`systemd-run --unit greedy %s load %s %d`, loadProgram, o.load, neighbors.prepare(o)))
+			neighbors.watch(o)
+			if started := neighbors.report(); started != 2 {
+				t.Errorf("the two neighbors have started %d times", started)
+			}
+		})
+	}
+}
+
+// The reserve must not harm an app that runs steadily without it.
+func TestSteadyAppsFit(t *testing.T) {
+	skipUnlessGuest(t, usual)
+	for _, app := range []struct {
+		name, load string
+		percent    int // of the available memory
+		swap       bool
+	}{
+		{"nine-tenths", "steady", 90, false},
+		{"partly-in-swap", "steady", 110, true},
+		{"page-cache", "database", 105, false},
+	} {
+		t.Run(app.name, func(t *testing.T) {
+			startNode(t, 1)
+			if app.swap {
+				enableSwap(t, 512)
+			}
+			kills := oomKills(t)
+			sh(t, fmt.Sprintf(`supnode run app -- %s load %s %d`, loadProgram, app.load, availableMemory(t)*app.percent/100))
+			eventually(t, `[ $(supnode logs app | grep -c steady) -ge 2 ]`)
+			sh(t, `supnode nodes restart n1`) // sets the cap anew
+			eventually(t, `[ $(supnode logs app | grep -c steady) -ge 5 ]`)
+			if oomKills(t) != kills {
+				t.Errorf("the kernel has killed a process:\n%s", sh(t, `supnode ps; dmesg | tail -n 40`))
+			}
+		})
+	}
+}
+
+// neighborScript records its process ID and the time twice a second. It reads its programs from the disk, as any service does.
+const neighborScript = `while :; do echo $$ $(cut -d' ' -f1 /proc/uptime) >> /dev/shm/neighbors; sleep 0.5; done`
+
+// neighbors are two processes that run neighborScript.
+type neighbors struct {
+	*testing.T
+	kills string // the result of oomKills before the load
+	began time.Time
+}
+
+func newNeighbors(t *testing.T) *neighbors {
+	// Cached files count towards the cgroup that first read them, which must be that of the commands.
+	sh(t, `rm -f /dev/shm/neighbors; sync; echo 1 > /proc/sys/vm/drop_caches`)
+	return &neighbors{T: t}
+}
+
+// prepare waits for the neighbors, and returns the size of the load.
+func (n *neighbors) prepare(o overload) int {
+	if o.swap {
+		enableSwap(n.T, 128)
+	}
+	eventually(n.T, `[ $(cut -d' ' -f1 /dev/shm/neighbors | sort -u | wc -l) -ge 2 ]`)
+	n.kills, n.began = oomKills(n.T), time.Now()
+	return availableMemory(n.T) - leakMargin
+}
+
+// watch waits for the end of a load, and then for its late effects. It starts no process meanwhile.
+func (n *neighbors) watch(o overload) {
+	if !o.leaks() {
+		time.Sleep(loadTime)
+		return
+	}
+	for oomKills(n.T) == n.kills {
+		if time.Since(n.began) > leakTimeout {
+			n.Fatalf("the kernel has killed nothing within %v", leakTimeout)
+		}
+		time.Sleep(time.Second)
+	}
+	time.Sleep(6 * time.Second) // two leases
+}
+
+// report logs the longest stall, and returns how many processes have run.
+func (n *neighbors) report() int {
+	var stall float64
+	last := map[int]float64{}
+	for line := range strings.Lines(sh(n.T, `cat /dev/shm/neighbors`)) {
+		var pid int
+		var at float64
+		if _, err := fmt.Sscan(line, &pid, &at); err != nil {
+			continue // the process was killed meanwhile
+		}
+		if before, seen := last[pid]; seen {
+			stall = max(stall, at-before)
+		}
+		last[pid] = at
+	}
+	n.Logf("after %v, the neighbors have started %d times, and their longest stall was %.1f s", time.Since(n.began).Round(time.Second), len(last), stall)
+	return len(last)
+}
+
+func enableSwap(t *testing.T, size int) {
+	sh(t, `fallocate -l $1M /swap; chmod 600 /swap; mkswap -q /swap; swapon /swap`, fmt.Sprint(size))
+	t.Cleanup(func() { sh(t, `pkill -KILL -x load || true; swapoff /swap; rm /swap`) })
+}
+
+// oomKills returns the kernel's count of the processes that it has killed for lack of memory.
+func oomKills(t *testing.T) string {
+	text, err := os.ReadFile("/proc/vmstat")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, rest, _ := strings.Cut(string(text), "\noom_kill ")
+	count, _, _ := strings.Cut(rest, "\n")
+	return count
+}
