@@ -17,6 +17,7 @@ var drills = []Step{
 	{"deploy-stalled", "deploy while the disk of a follower is stalled", isolated, spareHost, (*world).deployWithStalledDisk},
 	{"deploy-migrating", "deploy a version that migrates for 45 s before it listens", isolated, noHost, (*world).deployMigration},
 	{"restore-failing", "restore a backup whose data the repository has lost", isolated, noHost, (*world).restoreLostBackup},
+	{"lose-majority", "cut all hosts off from each other, and visit the database's host", disruptive, databaseHost, (*world).loseMajority},
 	{"boot-alone", "cut the power of all hosts, and boot one long before the others", disruptive, oneHost, (*world).bootAlone},
 }
 
@@ -58,6 +59,30 @@ func (w *world) restoreLostBackup(*host, time.Duration) error {
 		err = errors.New("the restore of a lost backup succeeded")
 	}
 	return errors.Join(err, w.operate("cp -aT lost backups/data; rm -r lost"))
+}
+
+// loseMajority expects a host with the database and a replica to serve the site alone.
+func (w *world) loseMajority(h *host, hold time.Duration) error {
+	if len(h.processes(webProcess)) == 0 { // a failover has moved it
+		if err := w.operate("supnode restart shop/web"); err != nil {
+			return err
+		}
+	}
+	if len(h.processes(webProcess)) == 0 {
+		w.print("%-8s %s has no replica", "missed", h.name)
+		return nil
+	}
+	// Requests that have chosen a replica on another host fail until the proxy has noticed the cut.
+	settle := 2 * max(w.TTL, 5*time.Second)
+	hold = max(hold, settle)
+	from := w.now() + settle
+	if err := drop("forward", "")(w, nil, settle+hold); err != nil {
+		return err
+	}
+	w.record(func(history *judge.History, _ judge.Time) {
+		history.Minorities = append(history.Minorities, judge.Minority{Span: judge.Span{Start: from, End: from + hold}, Host: h.name})
+	})
+	return nil
 }
 
 // blog is a second app. Unlike the shop, it is newer than the servers' snapshots.

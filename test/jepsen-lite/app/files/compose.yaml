@@ -20,5 +20,7 @@ services:
     deploy: {replicas: 3}
     x-supnode:
       route: shop.example.com
+      on_disconnect: keep
+      replace_after: 10s
 volumes:
   pgdata:

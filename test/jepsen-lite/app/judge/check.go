@@ -66,6 +66,7 @@ func Check(h *History) Report {
 		{"single", "The database never runs twice", h.checkSingle},
 		{"current", "The database never serves empty or older data unasked", h.checkCurrent},
 		{"planned", "A planned action on a healthy cluster works, fails no request and leaves the database running", h.checkPlanned},
+		{"minority", "Without a majority, a host with the database and a replica serves the site", h.checkMinority},
 		{"alerts", "An outage of two minutes is in the status, and the operator is told", h.checkAlerts},
 		{"quiet", "No critical problem is listed while nothing is wrong", h.checkQuiet},
 		{"recovery", "After the faults, the site recovers and the problems clear with no operator", h.checkRecovery},
@@ -221,6 +222,16 @@ func (h *History) restartedDatabase(s Span) bool {
 	before := h.requests(func(r Request) bool { return r.acknowledged() && r.End < s.Start })
 	after := h.requests(func(r Request) bool { return r.acknowledged() && r.Start > s.End })
 	return len(before) > 0 && len(after) > 0 && before[len(before)-1].Database != after[0].Database
+}
+
+func (h *History) checkMinority(v *Verdict) {
+	for _, m := range h.Minorities {
+		visits := h.requests(func(r Request) bool { return r.Host == m.Host && m.contains(r.Start) })
+		v.Checked += len(visits)
+		if i := slices.IndexFunc(visits, func(r Request) bool { return r.Error != "" }); i >= 0 {
+			v.violate(visits[i].Start, "%s failed a request: %s", m.Host, visits[i].Error)
+		}
+	}
 }
 
 // outages returns the first outageBound of each period in which most requests failed.

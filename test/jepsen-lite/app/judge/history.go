@@ -27,6 +27,7 @@ type History struct {
 	Requests   []Request // the index is the number of the row
 	Events     []Event
 	Restores   []Restore
+	Minorities []Minority
 	Audits     []Audit
 	Statuses   []Status
 	Censuses   []Census
@@ -71,6 +72,12 @@ type Event struct {
 type Restore struct {
 	Span
 	Backup Time
+}
+
+// A Minority is a period without a majority, in which Host had the database and a replica.
+type Minority struct {
+	Span
+	Host string
 }
 
 // An Audit lists the rows that were requested before At and that the site does not have.

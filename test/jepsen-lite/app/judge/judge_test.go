@@ -73,6 +73,10 @@ func event(kind Kind, from, to int) change {
 	return func(h *History) { h.Events = append(h.Events, Event{Span: span(from, to), Kind: kind, Name: "step"}) }
 }
 
+func minority(host string) change {
+	return func(h *History) { h.Minorities = []Minority{{span(100, 120), host}} }
+}
+
 func TestCheck(t *testing.T) {
 	restore := func(h *History) { h.Restores = []Restore{{span(195, 200), seconds(100)}} }
 	alert := func(at int) change { return func(h *History) { h.Alerts = []Time{seconds(at)} } }
@@ -105,6 +109,9 @@ func TestCheck(t *testing.T) {
 		{"busy machine loses a node", "planned?", []change{planned, fail(105, 106), problem("node_down", 105, 108), busy}},
 		{"action during a stall", "planned?", []change{planned, fail(105, 106), stall}},
 		{"action during a fault", "", []change{event(Action, 100, 110), fail(105, 106)}},
+		{"host serves without a majority", "", []change{minority("n1"), fail(90, 100)}},
+		{"host fails without a majority", "minority", []change{minority("n1"), fail(105, 106), busy}},
+		{"host without the database fails", "", []change{minority("n2"), fail(105, 106)}},
 		{"false alarm", "quiet", []change{critical(100, 130)}},
 		{"false alarm during an action", "quiet", []change{planned, critical(105, 106)}},
 		{"alarm during a fault", "", []change{event(Fault, 100, 120), critical(100, 130)}},
