@@ -108,6 +108,7 @@ func (b *bench) experiments() []experiment {
 		{"large", "large cluster", 1, true, b.largeCluster},
 		{"overload", "bulk start under a CPU limit", 1, true, b.withActors(0, (*a).overload)},
 		{"subscribers", "agents that follow the events", 1, true, b.withActors(0, (*a).subscribers)},
+		{"goroutines", "computing goroutines", 1, false, b.goroutines},
 	}
 }
 
@@ -118,7 +119,7 @@ var codes = map[string][]string{
 }
 
 // stressGoals take ten minutes or saturate the machine, so they run only on request.
-var stressGoals = []string{"nomad-silence", "short-lease", "large", "overload", "subscribers", "servers-n", "servers-mixed", "servers-cold", "servers-restart"}
+var stressGoals = []string{"nomad-silence", "short-lease", "large", "overload", "subscribers", "goroutines", "servers-n", "servers-mixed", "servers-cold", "servers-restart"}
 
 func (b *bench) selected(goals string) bool {
 	return slices.ContainsFunc(strings.Fields(goals), func(goal string) bool {

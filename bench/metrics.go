@@ -85,7 +85,8 @@ var (
 	overloadStart = define("overload", "Start all actors", "s", nil)
 
 	withoutSubscribers = define("subscribers", "Idle leader without subscribers", "%", nil)
-	withSubscribers    = define("subscribers", "Idle leader with subscribers", "%", ratio(tolerance, "without", sum(withoutSubscribers)))
+	withSubscribers    = define("subscribers", "Idle leader with subscribers", "%", ratio(1.25, "without", sum(withoutSubscribers)))
+	unheardEvents      = define("subscribers", "Events that a subscriber has missed", "", atMost(0))
 	subscriberLapses   = define("subscribers", "Leases lost, also to a frozen leader", "", atMost(0))
 
 	bulkAllCores  = defineBulk("")
@@ -145,6 +146,16 @@ var (
 	bundleMemory    = define("bundles", "Deploy: added memory of a node", "MiB", atMost(64))
 	plainCrash      = define("bundles", "Command restart without a bundle", "s", nil)
 	bundleCrash     = define("bundles", "Command restart with a bundle", "s", ratio(tolerance, "without", sum(plainCrash)))
+)
+
+// The most computing goroutines for each processor that cost no lease.
+var (
+	busyServers          = define("goroutines", "Computing goroutines on servers", "", atLeast(16))
+	busyServersFrozen    = define("goroutines", "The same while the leader freezes", "", atLeast(16))
+	busyAgents           = define("goroutines", "Computing goroutines on agents", "", atLeast(32))
+	busyAgentsFrozen     = define("goroutines", "The same on agents while the leader freezes", "", atLeast(32))
+	boundedServers       = define("goroutines", "Requests behind a bound on servers", "", atLeast(waitingRequests))
+	boundedServersFrozen = define("goroutines", "The same requests while the leader freezes", "", atLeast(waitingRequests))
 )
 
 // The shortest lease.

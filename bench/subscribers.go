@@ -5,8 +5,7 @@ import (
 	"errors"
 )
 
-// subscribers measures what the reads of agents cost the leader of a large cluster. The agents of one process
-// follow the events, which is about as many as one server admits.
+// subscribers measures what it costs the leader of a large cluster when all agents follow the events.
 func (c *actorCluster) subscribers(ctx context.Context) error {
 	l, err := c.addAgents(ctx, c.bench.agents)
 	if err != nil {
@@ -22,10 +21,18 @@ func (c *actorCluster) subscribers(ctx context.Context) error {
 		}
 		return err
 	}
-	if err := errors.Join(measure(withoutSubscribers), c.Subscribe(ctx, l.agents[1]), measure(withSubscribers), l.freezeLeader(ctx)); err != nil {
+	if err := errors.Join(measure(withoutSubscribers), c.Subscribe(ctx, l.agents...), measure(withSubscribers)); err != nil {
 		return err
 	}
-	leases, err := c.leases(ctx, l.agents)
+	// Children start before and after a change of the leader. They are pinned to a server that keeps its lease.
+	const children = 10
+	startChildren := func() error { return c.start(ctx, c.newPool(children, c.server(follower))) }
+	if err := errors.Join(startChildren(), l.freezeLeader(ctx), startChildren(), sleep(ctx, 3*c.bench.lease.TTL)); err != nil {
+		return err
+	}
+	heard, err := c.FewestHeard(ctx, l.agents...)
+	c.count(unheardEvents, 2*children-heard)
+	leases, leaseErr := c.leases(ctx, l.agents)
 	c.count(subscriberLapses, leases.Lapses)
-	return err
+	return errors.Join(err, leaseErr)
 }

@@ -77,6 +77,12 @@ func atMost(limit float64) target {
 	}
 }
 
+func atLeast(limit float64) target {
+	return func(b *bench, m *metric) *report.Target {
+		return &report.Target{Text: fmt.Sprintf("≥ %g", limit), Met: b.current.median(m) >= limit}
+	}
+}
+
 // leaseWait allows the lease wait, the given number of elections and the failover itself.
 func leaseWait(elections float64) target {
 	return ratio(1, "(wait + kill)", func(b *bench, _ *metric) float64 {

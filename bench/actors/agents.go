@@ -39,12 +39,6 @@ func (c *Cluster) AgentStarts(ctx context.Context, processes ...int) (n int, err
 	return n, nil
 }
 
-// Subscribe makes the agents of a process follow the events, as they do for a monitor.
-func (c *Cluster) Subscribe(ctx context.Context, process int) error {
-	_, err := c.ask(ctx, process, request{Subscribe: true})
-	return err
-}
-
 func runAgents(o options) error {
 	runtime.GOMAXPROCS(1) // idle threads would spin on the cores that the servers need
 	p := &process{}

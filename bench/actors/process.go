@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -44,7 +45,8 @@ type request struct {
 	// Listen starts a TCP echo server.
 	Listen bool `json:",omitempty"`
 	// Subscribe makes all agents of the process follow the events.
-	Subscribe bool `json:",omitempty"`
+	Subscribe bool         `json:",omitempty"`
+	Compute   *Computation `json:",omitempty"`
 }
 
 // Pool is a supervisor whose children are w0, w1, …, with slots from First on.
@@ -73,6 +75,7 @@ type answer struct {
 	TrafficResult *TrafficResult `json:",omitempty"`
 	Addr          string         // of the echo server
 	Starts        int            // see AgentStarts
+	Heard         int            // see FewestHeard
 	Heap          uint64         // bytes in use after a garbage collection
 	Error         string
 }
@@ -167,6 +170,7 @@ type process struct {
 	nodes   []*node.Node
 	node    *node.Node // the one that handles requests
 	profile *os.File
+	heard   []atomic.Int64 // for each node that has subscribed, the starts of children that it was told of
 }
 
 func (p *process) serve() error {
@@ -190,7 +194,7 @@ func (p *process) serve() error {
 		ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 		a, err := p.do(ctx, r)
 		cancel()
-		a.Starts = int(agentStarts.Load())
+		a.Starts, a.Heard = int(agentStarts.Load()), p.fewestHeard()
 		if a.Leader = p.node.Status().Leader; err != nil {
 			a.Error = err.Error()
 		}
@@ -237,9 +241,9 @@ func (p *process) do(ctx context.Context, r request) (a answer, err error) {
 	case r.Heap:
 		a.Heap = liveHeap()
 	case r.Subscribe:
-		for _, n := range p.nodes {
-			n.OnLifecycleEvent(func(sup.Event) {})
-		}
+		p.subscribe()
+	case r.Compute != nil:
+		r.Compute.start()
 	case r.Listen:
 		a.Addr, err = p.listen()
 	}
