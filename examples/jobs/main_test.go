@@ -33,6 +33,15 @@ func events(db store, kind string) (subjects []string) {
 	return subjects
 }
 
+// isIdle reports whether a scheduled child waits for its next time.
+func isIdle(t *testing.T, c *client.Client, id supervisor.ChildID) bool {
+	app, err := supervisor.Find(t.Context(), c, "jobs")
+	check(t, err)
+	child, err := app.Child(t.Context(), id)
+	check(t, err)
+	return child.Status == supervisor.StatusIdle
+}
+
 func TestReportRunsEveryNight(t *testing.T) {
 	supnodetest.VirtualTime(t, func(t *testing.T) {
 		db := store(t.TempDir())
@@ -40,7 +49,7 @@ func TestReportRunsEveryNight(t *testing.T) {
 		c := supnodetest.Start(t, 3, supnodetest.Behaviors(first.behaviors...))
 		check(t, deploy(t.Context(), c.Client(), first.options))
 		for night := 1; night <= 2; night++ {
-			time.Sleep(time.Second) // takes no real time
+			c.Wait("the report is idle", func() bool { return isIdle(t, c.Client(), "report") })
 			c.Advance(24 * time.Hour)
 			c.Wait("the report is written", func() bool { return len(events(db, "reported")) == night })
 		}

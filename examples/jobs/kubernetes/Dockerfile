@@ -1,4 +1,4 @@
-# First build the program: CGO_ENABLED=0 go build -o examples/jobs/kubernetes/jobs ./examples/jobs
+# docs/guides/kubernetes.md says how to build the program.
 FROM scratch
 COPY jobs /jobs
 ENTRYPOINT ["/jobs"]
