@@ -54,7 +54,7 @@ func TestHistoryIsBoundedAndGapless(t *testing.T) {
 // until that node is forgotten.
 func TestNodeNameIsBoundToDataDirectory(t *testing.T) {
 	w := newWorld(t)
-	for name, want := range map[sup.NodeName]string{"server": "restore the directory", "agent": "supnode nodes remove agent"} {
+	for name, want := range map[sup.NodeName]string{"server": "restore the directory", "agent": "supnode nodes rm agent"} {
 		w.apply(Command{Register: &Register{Node: name, ID: "old", Addr: "127.0.0.1:7101", Level: format.Version, Voter: name == "server"}})
 		res := w.apply(Command{Register: &Register{Node: name, ID: "new", Addr: "127.0.0.1:7101", Level: format.Version, Voter: name == "server"}}).Results[0]
 		if res.Problem == nil || res.Problem.Code != sup.CodeNodeInUse || !strings.Contains(res.Problem.Detail, want) {

@@ -39,7 +39,7 @@ func (s *State) CheckpointWarnings(spec *sup.Spec) []string {
 	}
 	if len(lost) > 0 {
 		warnings = append(warnings, fmt.Sprintf("starting the stopped supervisor %s from a manifest deletes %d of its checkpoints; "+
-			"`supnode sup resume %[1]s` keeps them", spec.Name, len(lost)))
+			"to keep them, resume it with `supnode restart`", spec.Name, len(lost)))
 	}
 	return warnings
 }

@@ -18,13 +18,13 @@ func (tx *txn) register(c *Register) Result {
 		case n.ID != c.ID && successor && (n.Live() || tx.NeedsRelease(n.Name)): // the previous host may run children
 			return Result{Status: Stale, Nonce: c.Nonce, Session: current}
 		case n.ID != c.ID && !successor:
-			remedy := fmt.Sprintf("run `supnode nodes remove %s` if the previous node is permanently gone", c.Node)
+			remedy := fmt.Sprintf("run `supnode nodes rm %s` if the previous node is permanently gone", c.Node)
 			if n.Voter {
 				remedy = "restore the directory"
 				if tx.has(feature.RecordedServers) {
 					// A server that is in its own cluster.servers waits for its replacement instead of registering. This
 					// one was promoted later, and exits. The text is not stored, so it needs no feature.
-					remedy += fmt.Sprintf(", or run `supnode servers remove %[1]s` and `supnode nodes remove %[1]s`, "+
+					remedy += fmt.Sprintf(", or run `supnode servers rm %[1]s` and `supnode nodes rm %[1]s`, "+
 						"start the node again and run `supnode servers add %[1]s`", c.Node)
 				}
 			}

@@ -63,7 +63,8 @@ func (s *State) Shortfalls(now time.Time, extent Extent) (outages []Outage) {
 		// The parent of a sub-supervisor restarts it, or stops too.
 		if rec := sv.record; extent == NoneReady && rec.Status == sup.StatusStopped && rec.Exceeded && rec.Name == topLevel(rec.Name) {
 			outages = append(outages, Outage{sup.Key{Supervisor: rec.Name},
-				fmt.Sprintf("it has stopped (%s); see `supnode logs %s`, then resume, apply or purge it", rec.Reason, rec.Name)})
+				fmt.Sprintf("it has stopped (%s); see `supnode logs %s`, then apply a correction, "+
+					"resume it with `supnode restart`, or delete it with `supnode rm`", rec.Reason, rec.Name)})
 		}
 		if sv.record.Status != sup.StatusStopped && !sv.record.stopping() {
 			outages = append(outages, s.shortfallsOf(sv, history, now, extent)...)

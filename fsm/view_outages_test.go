@@ -23,7 +23,7 @@ func TestFailedStartIsListedForAnHourOrUntilItIsCorrected(t *testing.T) {
 func TestOutages(t *testing.T) {
 	const shop = "start shop db web~1m/1m/1h | finish | "
 	const gaveUp = "start shop web max=0/5s | finish | ended shop/web error | finish"
-	const stopped = "[{shop/ it has stopped (max_restarts_exceeded); see `supnode logs shop`, then resume, apply or purge it}]"
+	const stopped = "[{shop/ it has stopped (max_restarts_exceeded); see `supnode logs shop`, then apply a correction, resume it with `supnode restart`, or delete it with `supnode rm`}]"
 	for name, c := range map[string]struct {
 		script string
 		later  time.Duration

@@ -135,9 +135,6 @@ func (n *Node) pollEvents(ctx context.Context, q Query) (Answer, error) {
 	return a, err
 }
 
-// sharedPollKey marks the context of a read that may use methodEvents.
-type sharedPollKey struct{}
-
 // eachEvent calls f for the local events after since and returns the newest ID. It does not block
 // Apply while f runs.
 func (s *server) eachEvent(since uint64, f func(sup.Event)) uint64 {

@@ -141,6 +141,14 @@ func (n *Node) isBusy() bool {
 // Leader returns the leader in this node's view, or "". It is much cheaper than Status.
 func (n *Node) Leader() sup.NodeName { return n.router.LeaderName() }
 
+// currentServer is like server, but also returns nil while the replica stands still.
+func (n *Node) currentServer() *server {
+	if s := n.server(); s != nil && !s.stalled.Load() {
+		return s
+	}
+	return nil
+}
+
 // awaitEvents waits up to d for the local replica to have an event after since.
 func (n *Node) awaitEvents(ctx context.Context, since uint64, d time.Duration) error {
 	if n.events.Last() > since { // a reader that repeats a refused query thus gets its events

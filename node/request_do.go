@@ -56,7 +56,7 @@ func (n *Node) do(ctx context.Context, cmd fsm.Command, key string, committed bo
 			err = fmt.Errorf("%s: %w", why, err)
 		}
 	}
-	return reply, n.adaptRemedy(err)
+	return reply, request.RenameCommands(n.adaptRemedy(err))
 }
 
 // submit sends req to the leader, retrying until it gets an answer.

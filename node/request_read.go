@@ -22,7 +22,7 @@ import (
 func (n *Node) Read(ctx context.Context, q Query) (Answer, error) {
 	a, err := n.read(ctx, q)
 	if err != nil || a.Manifest == nil || len(fsm.VolumeUsersOf(a.Manifest)) == 0 {
-		return a, n.adaptRemedy(err)
+		return a, request.RenameCommands(n.adaptRemedy(err))
 	}
 	about, err := n.read(ctx, Query{Kind: QueryCluster, Stale: q.Stale}) // Answer.Export needs the version
 	a.Cluster = about.Cluster
@@ -49,6 +49,9 @@ func (a adapter) Child(ctx context.Context, k sup.Key, name string, stale bool) 
 	r, err := a.Read(ctx, Query{Kind: QueryChild, Supervisor: k.Supervisor, Child: k.Child, Name: name, Stale: stale})
 	return r.Child, r.LastNode, err
 }
+
+// sharedPollKey marks the context of a read that may use methodEvents.
+type sharedPollKey struct{}
 
 // readStale asks the local replica, and then other servers.
 func (n *Node) readStale(ctx context.Context, q Query) (Answer, error) {

@@ -40,8 +40,12 @@ func (s *server) handleTransfer(ctx context.Context, req transferRequest) (sup.N
 	for range poll.Every(ctx, routing.RetryInterval) {
 		if lead := s.election.Leadership(); lead != nil && lead != resigned { // this server may also win the election
 			if err := s.election.TransferPlanned(ctx, req.To); err != nil {
+				outcome := "remains the leader"
+				if !s.replica.Leads() { // another transfer or an election has interfered
+					outcome = "is no longer the leader"
+				}
 				return "", &sup.Problem{Code: sup.CodeNodeUnreachable, Node: req.To,
-					Detail: fmt.Sprintf("leadership transfer failed; %s remains the leader: %s", s.node.cfg.Name, err)}
+					Detail: fmt.Sprintf("leadership transfer failed; %s %s: %s", s.node.cfg.Name, outcome, err)}
 			}
 			resigned = lead
 		}

@@ -26,14 +26,6 @@ func (s *server) watchStall(ctx context.Context) {
 	}
 }
 
-// currentServer is like server, but also returns nil while the replica stands still.
-func (n *Node) currentServer() *server {
-	if s := n.server(); s != nil && !s.stalled.Load() {
-		return s
-	}
-	return nil
-}
-
 // locatorNode hides a replica that stands still from the locator.
 type locatorNode struct{ adapter }
 

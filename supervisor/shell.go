@@ -21,6 +21,9 @@ func (c ChildSpec) shellSyntaxWarning(name string) string {
 		return ""
 	}
 	warn := func(word, in string) string {
+		if word == "$PORT" && c.HasPort() {
+			return fmt.Sprintf("$PORT in %s of %q is passed literally; write %s, which the node replaces", in, name, portVariable)
+		}
 		return fmt.Sprintf(`%s in %s of %q is passed literally because no shell is used; env expands ${NAME} if secrets has the key NAME, `+
 			`and anything else needs {command: /bin/sh, args: [-c, "exec ..."]}`, word, in, name)
 	}

@@ -2,6 +2,7 @@ package supervisor
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/supnode/supnode/internal/selectorkind"
 )
@@ -216,6 +217,9 @@ func (v *validator) simple(at string, s Spec) {
 		v.keepAllowed(at+".", s, *t)
 	}
 }
+
+// isTemplate reports whether the fields at a location belong to a template. A child without an ID may just lack it.
+func isTemplate(at string) bool { return strings.HasSuffix(at, "child_template.") }
 
 func (v *validator) child(at string, c ChildSpec) {
 	switch {

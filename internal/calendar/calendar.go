@@ -47,6 +47,9 @@ var parser = cron.MustNewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month 
 
 var fieldNames = []string{"minute", "hour", "day of month", "month", "day of week"}
 
+// extendedSyntax matches the last day, the nearest weekday and the nth weekday of Quartz.
+var extendedSyntax = regexp.MustCompile(`(?i)#|(^|[\d,])(L|LW|W)($|[,-])`)
+
 // Cron parses a five-field expression or a descriptor such as @daily.
 func Cron(expr string, zone *time.Location) (Calendar, error) {
 	if len(expr) > MaxExpression {
@@ -79,6 +82,9 @@ func Cron(expr string, zone *time.Location) (Calendar, error) {
 	for i, field := range fields { // the library does not say which field is wrong
 		alone := strings.Repeat("* ", i) + field + strings.Repeat(" *", len(fields)-i-1)
 		if _, err := parser.Parse(alone); err != nil {
+			if extendedSyntax.MatchString(field) { // the library would advise one of its own options
+				err = errors.New("the symbols L, W and # are not supported; run on every possible day, as with 28-31, and let the job check the date")
+			}
 			return Calendar{}, fmt.Errorf("invalid %s %q: %w", fieldNames[i], field, err)
 		}
 	}

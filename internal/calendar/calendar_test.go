@@ -106,3 +106,11 @@ func FuzzCron(f *testing.F) {
 		}
 	})
 }
+
+func TestExtendedSyntaxAdvisesNoOptionOfTheLibrary(t *testing.T) {
+	for _, expr := range []string{"0 0 L * *", "0 0 l-2 * *", "0 0 LW * *", "0 0 1,15W * *", "0 0 * * 5L", "0 0 * * FRI#2", "0 0 * * FRI#L"} {
+		if _, err := Cron(expr, time.UTC); err == nil || !strings.Contains(err.Error(), "not supported; run on every possible day") {
+			t.Errorf("%s: %v", expr, err)
+		}
+	}
+}

@@ -20,7 +20,7 @@ type Adopted struct {
 	Cluster string // empty when it had not joined one
 }
 
-// Adopt accepts a copied or moved data directory as the original (`supnode node adopt`). The
+// Adopt accepts a copied or moved data directory as the original (`supnode nodes adopt`). The
 // original must never be started again, and the copy must be its latest state. It also undoes
 // MarkCopy.
 func Adopt(dir string) (Adopted, error) {

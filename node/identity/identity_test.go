@@ -199,7 +199,7 @@ func TestP1_CopiedDirectoryIsRefusedUntilAdopted(t *testing.T) {
 	if out, err := exec.Command("cp", "-a", dir, copied).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	refused(t, copied, copied, "node n1", "is a copy", "supnode node adopt "+copied, "never be started again", "new node.name")
+	refused(t, copied, copied, "node n1", "is a copy", "supnode nodes adopt "+copied, "never be started again", "new node.name")
 	var ce *CopiedError
 	if _, err := Open(context.Background(), Options{Dir: copied, Name: "n1"}); !errors.As(err, &ce) {
 		t.Errorf("%T", err)
@@ -229,7 +229,7 @@ func TestP1_DirectoryOnAnotherMachineIsRejected(t *testing.T) {
 	if err := os.WriteFile(here, []byte("bbbb\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	refused(t, dir, "machine aaaa", "machine bbbb", "supnode node adopt")
+	refused(t, dir, "machine aaaa", "machine bbbb", "supnode nodes adopt")
 	machineIDs = nil
 	refused(t, dir, "machine aaaa", "machine without id")
 }

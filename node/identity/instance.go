@@ -51,5 +51,5 @@ func (i *Identity) MarkCopy(evidence string) error {
 func (i *Identity) copyError(evidence string) error {
 	return fmt.Errorf("%s with the same identity: the data directory %s was copied, or the machine was cloned. "+
 		"Start this node with an empty node.data_dir and a new node.name. "+
-		"If the other one will never be started again, run instead: supnode node adopt %s", evidence, i.dir, i.dir)
+		"If the other one will never be started again, run instead: supnode nodes adopt %s", evidence, i.dir, i.dir)
 }

@@ -64,6 +64,6 @@ type CopiedError struct {
 
 func (e *CopiedError) Error() string {
 	return fmt.Sprintf("the data directory %s of node %s is a copy, or was moved to another disk or machine (created as %v, now %v): "+
-		"two nodes must not share an identity. If the original will never be started again, run: supnode node adopt %s. "+
+		"two nodes must not share an identity. If the original will never be started again, run: supnode nodes adopt %s. "+
 		"Otherwise, start this node with an empty node.data_dir and a new node.name", e.Dir, e.Node, e.made, e.here, e.Dir)
 }

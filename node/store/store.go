@@ -192,7 +192,7 @@ func openFile(path string, open func(string, int, os.FileMode) (*os.File, error)
 
 // ReplaceAdvice is the remedy for a damaged or incomplete data directory.
 const ReplaceAdvice = "move the whole data directory away, start the node with an empty one, then run `supnode servers replace` with its name, " +
-	"or `supnode nodes remove` for an agent; do not restore an older copy, which lacks acknowledged votes and entries"
+	"or `supnode nodes rm` for an agent; do not restore an older copy, which lacks acknowledged votes and entries"
 
 // Anew is the remedy for a damaged data directory.
 //

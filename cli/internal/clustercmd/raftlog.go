@@ -63,6 +63,18 @@ func describeCommand(c fsm.Command) string {
 	return "nothing"
 }
 
+var reportKinds = map[fsm.ReportKind]string{
+	fsm.ReportRunning: "running", fsm.ReportEnded: "ended", fsm.ReportInitFailed: "init_failed",
+	fsm.ReportHanging: "hanging", fsm.ReportMoved: "moved", fsm.ReportReadiness: "readiness",
+}
+
+func describeValue(value any) string {
+	if kind, ok := value.(fsm.ReportKind); ok && reportKinds[kind] != "" {
+		return reportKinds[kind]
+	}
+	return fmt.Sprint(value)
+}
+
 // commandSubject returns the key or names that a command refers to.
 func commandSubject(v reflect.Value) string {
 	if v.Kind() != reflect.Struct {
@@ -71,7 +83,7 @@ func commandSubject(v reflect.Value) string {
 	var about []string
 	for _, name := range []string{"Key", "Name", "Supervisor", "Node", "Leader", "Kind", "Reason", "Why"} {
 		if f := v.FieldByName(name); f.IsValid() && !f.IsZero() {
-			about = append(about, fmt.Sprint(f.Interface()))
+			about = append(about, describeValue(f.Interface()))
 		}
 	}
 	if spec := v.FieldByName("Spec"); spec.IsValid() {

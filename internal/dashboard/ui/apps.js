@@ -4,7 +4,7 @@ import { can, get, stale } from "./api.js";
 import { backupState } from "./backups.js";
 import { abbreviated, badge, empty, facts, intensityMeter, muted, nodeLink, section, supervisorLink, withCode } from "./components.js";
 import { h } from "./dom.js";
-import { age, bytes, clock, duration } from "./format.js";
+import { age, bytes, clock, duration, parseDuration } from "./format.js";
 import { hasFailed, isStale, kindLevel, supervisorStatusOf } from "./health.js";
 import { resource } from "./poll.js";
 import { routeLink, traffic } from "./ports.js";
@@ -49,7 +49,7 @@ const columns = [
   { title: "Address", cell: (s) => lines(addresses(s), maxInCell) },
   { title: "Version", cell: (s) => lines(versions(s, nameAndTag), maxInCell) },
   { title: "Last minute", cell: requests },
-  { title: "Restarts", cell: intensityMeter },
+  { title: "Recent restarts", cell: (s) => [intensityMeter(s), muted(` in ${duration(parseDuration(s.restart_intensity.within))}`)] },
 ];
 
 export function appList() {

@@ -21,6 +21,8 @@ export function confirmAction({ title, text, label, danger, dismiss = "Cancel", 
   render(dialog);
   render(dialog, form(current));
   dialog.showModal();
+  // A stray space would tick a checkbox, such as the one that kills a child.
+  if (document.activeElement.type === "checkbox") dialog.querySelector(".buttons button").focus();
 }
 
 subscribe(() => dialog.open && render(dialog, form(current)));

@@ -17,6 +17,8 @@ var remedies = strings.NewReplacer(
 	"start the node with an empty data directory and run `supnode servers replace` (`supnode nodes rm` for an agent)",
 	"and copy the data directory or a backup of it to the new disk",
 	"correct node.name, or use a different node.data_dir", "pass that name to node.Start, or use a different directory",
+	"resume it with `supnode restart`", "call Handle.Resume",
+	"delete it with `supnode rm`", "call Handle.Purge",
 	"restart supnode on", "restart the program of",
 	"node.data_dir", "data directory",
 )
@@ -37,7 +39,6 @@ var functions = map[string]string{
 	"schedules run":        "Handle.ControlSchedule with ScheduleRun",
 	"secrets put":          "Node.PutSecret",
 	"sup history":          "Handle.History",
-	"sup resume":           "Handle.Resume",
 	"sup stop":             "Handle.Stop",
 	"wait":                 "Handle.Stats",
 }

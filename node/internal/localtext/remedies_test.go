@@ -9,7 +9,7 @@ import (
 func TestProblemNamesFunctionsInsteadOfCommands(t *testing.T) {
 	for detail, want := range map[string]string{
 		"run `supnode cluster upgrade`, then retry": "call Node.Upgrade, then retry",
-		"`supnode sup resume app` keeps them":       "Handle.Resume keeps them",
+		"resume it with `supnode restart`":          "call Handle.Resume",
 		"run `supnode rmdir` or `supnode ":          "run `supnode rmdir` or `supnode ",
 	} {
 		original := &sup.Problem{Code: sup.CodeConflict, Detail: detail}

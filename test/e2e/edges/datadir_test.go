@@ -115,7 +115,7 @@ func TestCopiedDataDir(t *testing.T) {
 	p.Ready(l.admin)
 	elsewhere := singleServer{dir: l.dir, file: filepath.Join(l.dir, "copy.yaml"), data: copied, rpc: machine.Addr(), admin: machine.Addr()}
 	elsewhere.write(t, elsewhere.file, "")
-	refused(t, elsewhere.file, 1, copied+" of node n1 is a copy", "supnode node adopt "+copied)
+	refused(t, elsewhere.file, 1, copied+" of node n1 is a copy", "supnode nodes adopt "+copied)
 
 	// A state.db alone, in an empty directory, is a copy as well.
 	bare := filepath.Join(l.dir, "bare")
