@@ -94,7 +94,17 @@ var otherExamples = map[string]map[string]string{
 		"Rebalance":    "TestFunctionsGuideQuotesItsExample",
 		"VirtualTime":  "TestFunctionsGuideQuotesItsExample",
 	},
-	"go-api.md": {"func main()": "TestGoGuideOpensWithTheCounter", "WARN Ensure": "TestEnsureWarnsOnceOfIgnoredOptions"},
+	"go-api.md": {"func main()": "TestGoGuideOpensWithTheCounter", "WARN Ensure": "TestEnsureWarnsOnceOfIgnoredOptions",
+		"var slots": "the goal goroutines of the benchmark measures this bound", "fsm.Set": "TestGuideRaisesTheLeaseOfALocalNode"},
+	"kubernetes.md": {
+		"docker build":    "needs a registry; TestStatefulSet builds the same program",
+		"tls init":        "TestStatefulSet",
+		"kubectl apply":   "TestAPIServerAcceptsTheManifests",
+		"/jobs ps":        "TestStatefulSet",
+		"/jobs deploy":    "TestStatefulSet",
+		"nodes rebalance": "TestStatefulSet",
+		"servers replace": "TestStatefulSet",
+	},
 	"local-node.md": {
 		"identity.Adopt": "TestLocalNodeOpensCopyWithoutAdoptingIt",
 	},
