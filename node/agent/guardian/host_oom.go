@@ -37,4 +37,4 @@ func (c *oomCounter) kills(maxAge time.Duration) uint64 {
 
 // outOfMemory is the exit detail of a SIGKILL that coincided with an OOM kill.
 const outOfMemory = "possibly killed by the kernel because the host ran out of memory for commands; the kernel picks the largest, " +
-	"so if another command has grown, set limits.memory for that one"
+	"so if another command has grown, set limits.memory for that one; if none has, lower exec.memory_reserve"

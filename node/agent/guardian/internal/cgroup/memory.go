@@ -4,10 +4,13 @@ package cgroup
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
+	"os"
 	"path"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // memory describes the cgroup of the commands, in bytes.
@@ -19,7 +22,12 @@ type memory struct {
 	refaults int64 // how many pages of files it has read again after their eviction
 	// swappable is the memory of other programs that the host could move to swap.
 	swappable int64
+	// stalled is how long its processes have waited for memory, or unmeasured.
+	stalled time.Duration
 }
+
+// unmeasured is the stall under a kernel without pressure stall information.
+const unmeasured time.Duration = -1
 
 // readMemory measures the cgroup dir. root is the file system.
 func readMemory(root fs.FS, dir string) (memory, error) {
@@ -36,10 +44,20 @@ func readMemory(root fs.FS, dir string) (memory, error) {
 	after, err3 := readUsage(root, dir)
 	events, _ := readCounters(root, dir+"/memory.events.local")
 	m := memory{room: available + min(before.held, after.held), need: after.held + after.mapped, ooms: events["oom"]}
-	m.held, m.refaults = after.held, after.refaults
+	m.held, m.refaults, m.stalled = after.held, after.refaults, readStall(root, dir)
 	kib, _ := readCounters(root, "proc/meminfo") // its error is among the others
 	m.swappable = max(0, min(kib["SwapFree"]<<10, kib["AnonPages"]<<10-max(before.held, after.held)))
 	return m, errors.Join(err1, err2, err3)
+}
+
+func readStall(root fs.FS, dir string) time.Duration {
+	text, _ := fs.ReadFile(root, dir+"/memory.pressure")
+	_, total, _ := strings.Cut(string(text), "total=") // of the line "some"
+	var microseconds int64
+	if _, err := fmt.Sscan(total, &microseconds); err != nil {
+		return unmeasured
+	}
+	return time.Duration(microseconds) * time.Microsecond
 }
 
 type usage struct {
@@ -53,7 +71,7 @@ func readUsage(root fs.FS, dir string) (usage, error) {
 	current, _ := readNumber(root, dir+"/memory.current")
 	cache := stat["active_file"] + stat["inactive_file"]
 	// A program can map a file that is larger than the memory. Its cache then yields like any other.
-	mapped := min(max(stat["file_mapped"]-stat["shmem"], 0), stat["active_file"], maxMapped)
+	mapped := min(stat["file_mapped"], stat["active_file"], maxMapped)
 	refaults := stat["workingset_refault_file"] + stat["workingset_refault"] // Linux 5.9 renamed it
 	return usage{held: max(current-cache-stat["slab_reclaimable"], 0), mapped: mapped, refaults: refaults}, err
 }
@@ -68,8 +86,9 @@ func hostAvailable(root fs.FS) (int64, error) {
 	if !known {
 		return 0, errors.Join(err, errors.New("/proc/meminfo lacks MemAvailable"))
 	}
-	// The cache of ZFS and the balloon of a hypervisor are in no list, but can shrink.
-	unlisted := kib["MemTotal"]
+	// The cache of ZFS and the balloon of a hypervisor are in no list, but can shrink. The pool of zram cannot.
+	pages, _ := readCounters(root, "proc/vmstat")
+	unlisted := kib["MemTotal"] - pages["nr_zspages"]*int64(os.Getpagesize())>>10
 	for _, list := range []string{"MemFree", "Active", "Inactive", "Unevictable", "Slab", "KernelStack", "PageTables", "Hugetlb"} {
 		unlisted -= kib[list]
 	}

@@ -17,6 +17,8 @@ const (
 	repeatWithin = 10 * time.Minute
 	// headroom is what a lowered cap leaves to the commands beyond that.
 	headroom = 16 << 20
+	// reserveDivisor leaves three quarters of a small host, or of a limit on the unit, to the commands.
+	reserveDivisor = 4
 	// capStep is the least change of the cap.
 	capStep = 2 << 20
 )
@@ -41,10 +43,11 @@ type memoryCap struct {
 	yielded   int64     // until peakMemory after killedAt
 	fittedAt  time.Time // when their need last left the reserve free
 	isShort   bool      // it has not done so for lowerAfter
+	shortAt   time.Time // when that was last true
 }
 
 func (c *memoryCap) update(m memory, now time.Time) {
-	room, isFirst := m.room-c.reserve, c.bytes == math.MaxInt64
+	room, isFirst := m.room-min(c.reserve, max(m.room, 0)/reserveDivisor), c.bytes == math.MaxInt64
 	if isFirst && c.inherited > room+capStep { // the commands may need it again
 		c.need.add(c.inherited-headroom, now, peakMemory)
 	}
@@ -66,11 +69,13 @@ func (c *memoryCap) update(m memory, now time.Time) {
 	if m.need <= max(room, 0)+capStep || c.fittedAt.IsZero() {
 		c.fittedAt = now
 	}
-	c.isShort = now.Sub(c.fittedAt) >= lowerAfter
+	if c.isShort = now.Sub(c.fittedAt) >= lowerAfter; c.isShort {
+		c.shortAt = now
+	}
 }
 
 func (c *memoryCap) noteKill(now time.Time) {
-	if !c.isShort { // the peak was a leak, and not an app that has long used the reserve
+	if now.Sub(c.shortAt) >= peakMemory { // the peak was a leak, and not an app that has long used the reserve
 		c.need = recentMax{}
 	}
 	if now.Sub(c.killedAt) < repeatWithin {

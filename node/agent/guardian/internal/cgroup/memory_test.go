@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"os"
 	"testing"
 	"testing/fstest"
 	"time"
@@ -82,7 +83,14 @@ func TestCapYieldsOnlyWhatOtherProgramsCanSwap(t *testing.T) {
 func TestKillDoesNotLockOutAnAppThatUsesTheReserve(t *testing.T) {
 	r := newCapRig()
 	r.hold(3*time.Minute, 800, 790, 0)
-	if got := r.hold(time.Hour, 800, 0, 1); got != 806 {
+	r.hold(10*time.Second, 800, 0, 1)
+	if got := r.hold(time.Hour, 800, 0, 2); got != 806 {
+		t.Errorf("the cap is %d MiB", got)
+	}
+}
+
+func TestReserveLeavesMostOfASmallLimitToTheCommands(t *testing.T) {
+	if got := newCapRig().hold(time.Hour, 60, 0, 0); got != 45 {
 		t.Errorf("the cap is %d MiB", got)
 	}
 }
@@ -104,7 +112,7 @@ func TestCapNeverFallsBelowTheNeedNorFollowsIt(t *testing.T) {
 			mostRoom = max(mostRoom, room)
 			lasts := time.Duration(rapid.IntRange(1, 200).Draw(t, "seconds")) * time.Second
 			now := r.hold(lasts, room, need, rapid.Int64Range(0, 1).Draw(t, "ooms"))
-			if now < need || now > max(before, mostRoom-50) {
+			if now < need || now > max(before, mostRoom-50, mostRoom*3/4) {
 				t.Fatalf("the cap went from %d to %d MiB", before, now)
 			}
 			before = now
@@ -121,20 +129,22 @@ func TestRoomOfTheCommands(t *testing.T) {
 		"a host":              {nil, 600},
 		"a limit on the unit": {map[string]string{"unit/memory.max": fmt.Sprint(500 * mib), "unit/memory.current": fmt.Sprint(260 * mib)}, 440},
 		"the cache of ZFS":    {map[string]string{"proc/meminfo": fmt.Sprintf(meminfo, 614400)}, 900},
+		"the pool of zram":    {map[string]string{"proc/meminfo": fmt.Sprintf(meminfo, 614400), "proc/vmstat": fmt.Sprint("nr_zspages ", 300*mib/os.Getpagesize())}, 600},
 		"no swap for cgroups": {map[string]string{"proc/sys/vm/swappiness": "0\n"}, 800},
 	} {
 		files := map[string]string{
 			"proc/meminfo": fmt.Sprintf(meminfo, 900000), "unit/memory.max": "max\n",
-			"unit/commands/memory.current": fmt.Sprint(300 * mib),
-			"unit/commands/memory.stat":    fmt.Sprintf("active_file %d\ninactive_file %d\nfile_mapped %d\n", 40*mib, 60*mib, 10*mib),
+			"unit/commands/memory.current":  fmt.Sprint(300 * mib),
+			"unit/commands/memory.stat":     fmt.Sprintf("active_file %d\ninactive_file %d\nfile_mapped %d\nshmem %d\n", 40*mib, 60*mib, 10*mib, 100*mib),
+			"unit/commands/memory.pressure": "some avg10=0.00 total=2000000\nfull avg10=0.00 total=5\n",
 		}
 		maps.Copy(files, c.files)
 		root := fstest.MapFS{}
 		for name, text := range files {
 			root[name] = &fstest.MapFile{Data: []byte(text)}
 		}
-		if m, err := readMemory(root, "/unit/commands"); err != nil || m.room != c.room*mib || m.need != 210*mib {
-			t.Errorf("%s: got room for %d MiB and a need of %d, %v", name, m.room/mib, m.need/mib, err)
+		if m, err := readMemory(root, "/unit/commands"); err != nil || m.room != c.room*mib || m.need != 210*mib || m.stalled != 2*time.Second {
+			t.Errorf("%s: got room for %d MiB, a need of %d and a stall of %v, %v", name, m.room/mib, m.need/mib, m.stalled, err)
 		}
 	}
 }
@@ -142,19 +152,25 @@ func TestRoomOfTheCommands(t *testing.T) {
 func TestOnlyAFullCgroupThatRereadsItsFilesThrashes(t *testing.T) {
 	for name, c := range map[string]struct {
 		held, refaultsPerSecond int64
+		stallPercent            int64 // or -1
 		lasts                   time.Duration
 		thrashes                bool
 	}{
-		"a leak at the cap":            {298, 2000, 6 * time.Second, true},
-		"a short peak":                 {298, 2000, 4 * time.Second, false},
-		"a full app that reads little": {299, 10, time.Hour, false},
-		"a database with a large file": {100, 50_000, time.Hour, false},
-		"an app within its headroom":   {284, 2000, time.Hour, false},
+		"a leak at the cap":               {298, 2000, 90, 6 * time.Second, true},
+		"a kernel that measures no stall": {298, 2000, -1, 6 * time.Second, true},
+		"a full app on a fast disk":       {299, 2000, 5, time.Hour, false},
+		"a short peak":                    {298, 2000, 90, 4 * time.Second, false},
+		"a full app that reads little":    {299, 10, 90, time.Hour, false},
+		"a database with a large file":    {100, 50_000, 90, time.Hour, false},
+		"an app within its headroom":      {284, 2000, 90, time.Hour, false},
 	} {
 		var d thrashDetector
 		thrashes := false
 		for at := time.Duration(0); at < c.lasts; at += adjustInterval {
-			m := memory{held: c.held * mib, refaults: 1e6 + c.refaultsPerSecond*int64(at.Seconds())}
+			m := memory{held: c.held * mib, refaults: 1e6 + c.refaultsPerSecond*int64(at.Seconds()), stalled: unmeasured}
+			if c.stallPercent >= 0 {
+				m.stalled = at * time.Duration(c.stallPercent) / 100
+			}
 			thrashes = d.isThrashing(m, 300*mib, time.Unix(1e9, 0).Add(at)) || thrashes
 		}
 		if thrashes != c.thrashes {

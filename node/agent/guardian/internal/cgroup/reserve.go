@@ -101,7 +101,7 @@ func (g *Tree) KeepReserve(quit <-chan struct{}) {
 			}
 			g.adjust(&c, m)
 			if thrashing.isThrashing(m, c.bytes, time.Now()) {
-				g.endThrashing(&c, m, quit)
+				g.endThrashing(c.bytes, m, quit)
 			}
 		}
 		select {
@@ -114,13 +114,8 @@ func (g *Tree) KeepReserve(quit <-chan struct{}) {
 }
 
 func (g *Tree) adjust(c *memoryCap, m memory) {
-	before := c.bytes
-	if c.update(m, time.Now()); c.bytes != before {
-		if err := g.setCap(c.bytes); err != nil {
-			g.log.Debug("cannot set the cap of the commands' memory", "error", err)
-			c.bytes = before
-		}
-	}
+	c.update(m, time.Now())
+	g.setCap(c.bytes)
 	warning := ""
 	if c.isShort {
 		warning = fmt.Sprintf("its commands use part of the %s that it reserves for itself, so a command that grows can stop the others; "+
@@ -131,8 +126,16 @@ func (g *Tree) adjust(c *memoryCap, m memory) {
 	}
 }
 
-func (g *Tree) setCap(bytes int64) error {
-	return write(g.capped, "memory.max", strconv.FormatInt(bytes, 10))
+// setCap writes a new cap. After an error, the next call tries again.
+func (g *Tree) setCap(bytes int64) {
+	if bytes == g.writtenCap {
+		return
+	}
+	if err := write(g.capped, "memory.max", strconv.FormatInt(bytes, 10)); err != nil {
+		g.log.Debug("cannot set the cap of the commands' memory", "error", err)
+		return
+	}
+	g.writtenCap = bytes
 }
 
 // ReserveWarning says why the reserve is not kept, or returns "".

@@ -49,6 +49,7 @@ type Tree struct {
 	capped        string // the parent of the commands' cgroups; empty without a reserve
 	reserve       int64
 	memoryChanged chan struct{}
+	writtenCap    int64 // belongs to KeepReserve; 0 if unknown
 
 	hasMemoryLimits atomic.Bool // a command had one, and so could not swap
 	reserveWarning  atomic.Pointer[string]
