@@ -51,7 +51,7 @@ func ratio(factor float64, name string, ref reference) target {
 		if m.unit == "/s" {
 			relation, met = "≥", r >= factor
 		}
-		return &report.Target{Text: fmt.Sprintf("%s %.2g× %s", relation, factor, name), Ratio: r, Met: met}
+		return &report.Target{Text: fmt.Sprintf("%s %.3g× %s", relation, factor, name), Ratio: r, Met: met}
 	}
 }
 

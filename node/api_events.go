@@ -120,6 +120,10 @@ func (n *Node) pollEvents(ctx context.Context, q Query) (Answer, error) {
 		if q.Since < n.newestPolled.Load() {
 			q.Wait = followAgain // the server may lag behind the last one
 		} else {
+			// Every event wakes all nodes. In a large cluster they pause, so that one answer carries several events.
+			if err := n.life.Sleep(ctx, n.peers.BackgroundPause()/4); err != nil {
+				return Answer{}, err
+			}
 			ctx = context.WithValue(ctx, sharedPollKey{}, true)
 		}
 		a, err := n.readStale(ctx, q)

@@ -12,6 +12,13 @@ import (
 // A node without a current replica sends its stale reads to a server that is known to be alive and current. The
 // lease proves that of the leader. But the leader of a large cluster needs its time for renewals, and a relayed node
 // cannot call it directly. Those nodes check a follower instead, at most once per lease and only while they read.
+//
+// The agents of a large cluster must not all call or dial at once, least of all in an election. They wait for
+// different times, and keep their source while the leader changes.
+
+// checksAtLeader is for how many checks, on average, an agent of a large cluster keeps a source that has become
+// the leader. That spreads the handshakes with the followers.
+const checksAtLeader = 8
 
 // ReadSource is a server for stale reads.
 type ReadSource struct {
@@ -34,10 +41,11 @@ type sourceChoice struct {
 // ReadSource chooses the server for a stale read. The caller reports a failed read with Book.MarkFailed.
 func (r *Router) ReadSource(ctx context.Context) ReadSource {
 	leader, connected := r.Connection()
-	sparesLeader := r.peers.Stagger.Load() > 0 || r.Relay() != ""
+	isLarge := r.peers.Stagger.Load() > 0
+	sparesLeader := isLarge || r.Relay() != ""
 	ttl := time.Duration(r.peers.Lease().TTL)
 	switch {
-	case leader == "" || leader == r.peers.Name:
+	case leader == "" && !isLarge || leader == r.peers.Name:
 		return ReadSource{Connected: connected, MaxWait: ttl}
 	case !sparesLeader && !r.peers.Book.HasFailed(leader):
 		return ReadSource{Name: leader, Connected: connected}
@@ -49,15 +57,18 @@ func (r *Router) ReadSource(ctx context.Context) ReadSource {
 	case <-ctx.Done():
 		return ReadSource{Connected: connected, MaxWait: ttl}
 	}
-	if s.leader != leader || time.Since(s.checkedAt) >= ttl || r.peers.Book.HasFailed(s.name) {
-		s.name = r.firstCurrent(ctx, r.sourceCandidates(leader, s.name, sparesLeader))
+	isDue := s.leader != leader || time.Since(s.checkedAt) >= ttl
+	isElecting := isLarge && s.name != "" && (leader == "" || r.LeaderIsNew())
+	if isDue && !isElecting || r.peers.Book.HasFailed(s.name) {
+		staysAtLeader := isLarge && s.name == leader && !r.peers.Book.HasFailed(leader) && rand.N(checksAtLeader) > 0
+		s.name = r.firstCurrent(ctx, r.sourceCandidates(leader, s.name, sparesLeader && !staysAtLeader))
 		s.leader, s.checkedAt = leader, time.Now()
 		if ctx.Err() != nil { // the next read must finish the check
 			s.checkedAt = time.Time{}
 		}
 	}
 	// Canceling a call can close its connection, and an election is the worst time for a new handshake.
-	return ReadSource{Name: s.name, Connected: context.Background(), MaxWait: ttl}
+	return ReadSource{Name: s.name, Connected: context.Background(), MaxWait: ttl + r.peers.BackgroundPause()}
 }
 
 // sourceCandidates returns the other servers, the most suitable first. Equal ones have a random order, which
