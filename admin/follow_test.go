@@ -271,6 +271,9 @@ func TestFollowersAreBounded(t *testing.T) {
 		}
 	}
 	f.must(http.StatusOK, http.MethodGet, "/v1/events", "")
+	if f.api.followers.warnedAt.Load() == 0 {
+		t.Error("the refusals were not logged")
+	}
 }
 
 // An id from another cluster, or from before a restore, gets an error instead of waiting forever.

@@ -1,0 +1,32 @@
+package monitor
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/supnode/supnode/node/internal/lifetime"
+	"github.com/supnode/supnode/test/virtualtime"
+)
+
+func TestLongRetryIsLoggedOnce(t *testing.T) {
+	for fails, want := range map[time.Duration]int{warnAfter / 2: 0, 10 * warnAfter: 1} {
+		virtualtime.Test(t, func(t *testing.T) {
+			var logged strings.Builder
+			log := hclog.New(&hclog.LoggerOptions{Output: &logged})
+			end := time.Now().Add(fails)
+			succeeded := New(nil, lifetime.New("n1", log), nil, log).retry(t.Context(), func() error {
+				if time.Now().Before(end) {
+					return errors.New("the leader is busy")
+				}
+				return nil
+			})
+			if !succeeded || strings.Count(logged.String(), "the leader is busy") != want {
+				t.Errorf("after errors for %v, the result is %t, and the log has:\n%s", fails, succeeded, &logged)
+			}
+		})
+	}
+}
