@@ -3,6 +3,7 @@
 package systemd
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"strings"
@@ -78,6 +79,9 @@ func TestGreedyCommandHarmsOnlyItself(t *testing.T) {
 // Plain systemd is the reference for the neighbors' stall.
 func TestGreedyServiceUnderPlainSystemd(t *testing.T) {
 	skipUnlessGuest(t, small)
+	if flag.Lookup("test.run").Value.String() == "" {
+		t.Skip("runs only if -guest.run names it, because the guest can thrash without end")
+	}
 	for _, o := range overloads {
 		if o.container || !o.leaks() {
 			continue
