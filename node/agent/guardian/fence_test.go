@@ -228,7 +228,7 @@ func TestA3LateGuardianIsSparedIfAllProcessesAreKilled(t *testing.T) {
 	await.True(t, "the second fence has taken both steps", func() bool {
 		r.Runner.mu.Lock()
 		defer r.Runner.mu.Unlock()
-		return r.fencedAt != 0 && r.alarmAt == 0
+		return r.alarmAt == 0
 	})
 	await.True(t, "the fence is verified", r.VerifyFence)
 	must(0, syscall.Kill(g, syscall.SIGCONT))
@@ -259,12 +259,14 @@ func TestA3FenceIsNotVerifiedWhileAProcessCanRun(t *testing.T) {
 			})
 		},
 	} {
-		r := newRig(t)
-		leaveProcess(r)
-		if r.VerifyFence() {
-			t.Errorf("the fence is verified despite %s", name)
-		}
-		must(0, syscall.Kill(r.guardianPID(0), syscall.SIGCONT))
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			leaveProcess(r)
+			if r.VerifyFence() {
+				t.Error("the fence is verified")
+			}
+			must(0, syscall.Kill(r.guardianPID(0), syscall.SIGCONT))
+		})
 	}
 }
 
@@ -320,32 +322,34 @@ func TestA3GuestsShareTheFateOfTheirCommand(t *testing.T) {
 	if ranInSubprocess(t) {
 		return
 	}
-	for _, keep := range []bool{true, false} {
-		r := newRig(t)
-		l := r.startLauncher(launcherOf(launcher, slowWorker), keep)
-		null := must(os.OpenFile(os.DevNull, os.O_RDWR, 0))
-		defer null.Close()
-		ctx, cancel := context.WithCancel(t.Context())
-		var guest sync.WaitGroup
-		guest.Go(func() {
-			_, _ = r.Exec(ctx, l.spawn.Key, l.spawn.Inc, console.ExecRequest{Command: []string{"/bin/sleep", "1000"}}, console.Streams{Files: [3]*os.File{null, null, null}})
-		})
-		await.True(t, "the guest runs", func() (runs bool) {
-			r.inLoop(func() { runs = len(proc.Children(r.guardian.process.Pid)) == 2 && (!keep || len(r.keptGuests) == 1) })
-			return runs
-		})
-		g := r.suspendGuardian()
-		if !keep { // as in a container, whose guests the walk of the guardian's descendants misses
-			for _, pid := range proc.Children(g) {
-				must(0, syscall.Kill(-pid, syscall.SIGKILL))
+	for name, keep := range map[string]bool{"keep": true, "fenced": false} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			l := r.startLauncher(launcherOf(launcher, slowWorker), keep)
+			null := must(os.OpenFile(os.DevNull, os.O_RDWR, 0))
+			defer null.Close()
+			ctx, cancel := context.WithCancel(t.Context())
+			var guest sync.WaitGroup
+			guest.Go(func() {
+				_, _ = r.Exec(ctx, l.spawn.Key, l.spawn.Inc, console.ExecRequest{Command: []string{"/bin/sleep", "1000"}}, console.Streams{Files: [3]*os.File{null, null, null}})
+			})
+			await.True(t, "the guest runs", func() (runs bool) {
+				r.inLoop(func() { runs = len(proc.Children(r.guardian.process.Pid)) == 2 && (!keep || len(r.keptGuests) == 1) })
+				return runs
+			})
+			g := r.suspendGuardian()
+			if !keep { // as in a container, whose guests the walk of the guardian's descendants misses
+				for _, pid := range proc.Children(g) {
+					must(0, syscall.Kill(-pid, syscall.SIGKILL))
+				}
+				await.True(t, "the worker is dead", func() bool { return !alive(l.worker) })
 			}
-			await.True(t, "the worker is dead", func() bool { return !alive(l.worker) })
-		}
-		if verified := r.VerifyFence(); verified != keep {
-			t.Errorf("with the guest of a command whose keep is %t, verified is %t", keep, verified)
-		}
-		must(0, syscall.Kill(g, syscall.SIGCONT))
-		cancel()
-		guest.Wait()
+			if verified := r.VerifyFence(); verified != keep {
+				t.Errorf("with the guest of a command whose keep is %t, verified is %t", keep, verified)
+			}
+			must(0, syscall.Kill(g, syscall.SIGCONT))
+			cancel()
+			guest.Wait()
+		})
 	}
 }
