@@ -109,7 +109,7 @@ func TestRestartRowsThroughACrashAnExitAndAReboot(t *testing.T) {
 
 		restarts := func(status string) string { return fmt.Sprintf("await 'started %s.%s 2'\n", name, status) }
 		if strings.Contains(setting, "`Restart=no`") {
-			checks += fmt.Sprintf("await 'exits 1 supnode status %s | has exit-75'\nexits 1 started %[1]s.75 2\n", name)
+			checks += fmt.Sprintf("await 'supnode status %s | has \"exit-75 is down\"'\nexits 1 started %[1]s.75 2\n", name)
 		} else {
 			checks += restarts("75")
 		}
@@ -143,6 +143,8 @@ func with(manifest, key, fields string) string {
 	switch {
 	case key == "container_port", key == "volumes":
 		fields += "\n    image: nginx\n    port: 8080"
+	case key == "max_retries":
+		fields += "\n    restart: transient"
 	case key == "network", key == "init", key == "shm_size", strings.Contains(fields, "healthcheck"):
 		fields += "\n    image: nginx"
 	}
