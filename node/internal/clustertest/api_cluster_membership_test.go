@@ -202,7 +202,7 @@ func TestWipedPromotedServerAdvisesStepsThatWork(t *testing.T) {
 		wiped, err := node.Start(ctx, cfg)
 		expect.NoError(t, err)
 		<-wiped.Done()
-		steps := regexp.MustCompile("servers remove a1.*nodes remove a1.*start the node.*servers add a1")
+		steps := regexp.MustCompile("servers rm a1.*nodes rm a1.*start the node.*servers add a1")
 		if err := wiped.Err(); !steps.MatchString(fmt.Sprint(err)) {
 			t.Fatalf("the wiped server exits with: %v", err)
 		}

@@ -175,5 +175,5 @@ func TestNodeThatShutsDownAbortsItsTest(t *testing.T) {
 		c.Kill("a1")
 		c.Change("a1", func(cfg *node.Config) { cfg.DataDir += "-wiped" })
 		c.Join("a1")
-	}, "a1 shut down by itself", "servers remove a1", "Its log ends with")
+	}, "a1 shut down by itself", "servers rm a1", "Its log ends with")
 }

@@ -13,8 +13,8 @@ import (
 // lease proves that of the leader. But the leader of a large cluster needs its time for renewals, and a relayed node
 // cannot call it directly. Those nodes check a follower instead, at most once per lease and only while they read.
 //
-// The agents of a large cluster must not all call or dial at once, least of all in an election. They wait for
-// different times, and keep their source while the leader changes.
+// The agents of a large cluster must not all call or dial at once, least of all in an election. They keep
+// their source while the leader changes.
 
 // checksAtLeader is for how many checks, on average, an agent of a large cluster keeps a source that has become
 // the leader. That spreads the handshakes with the followers.
@@ -68,7 +68,7 @@ func (r *Router) ReadSource(ctx context.Context) ReadSource {
 		}
 	}
 	// Canceling a call can close its connection, and an election is the worst time for a new handshake.
-	return ReadSource{Name: s.name, Connected: context.Background(), MaxWait: ttl + r.peers.BackgroundPause()}
+	return ReadSource{Name: s.name, Connected: context.Background(), MaxWait: ttl}
 }
 
 // sourceCandidates returns the other servers, the most suitable first. Equal ones have a random order, which

@@ -15,17 +15,12 @@ func TestAgentOfALargeClusterKeepsItsReadSourceInAnElection(t *testing.T) {
 		r := newLargeClusterAgent(t, virtual.NewNetwork())
 		r.source.name, r.source.leader = "n2", "n1"
 		r.replacedAt.Store(new(time.Now()))
-		waits := map[time.Duration]bool{}
 		for _, leader := range []sup.NodeName{"", "n2", "n1"} {
 			r.connection.Swap(newConnection(leader)).end()
 			source := r.ReadSource(t.Context()) // no server would answer a check
 			if source.Name != "n2" || source.Connected.Done() != nil {
 				t.Errorf("with the leader %q, the source is %+v", leader, source)
 			}
-			waits[source.MaxWait] = true
-		}
-		if len(waits) == 1 {
-			t.Errorf("all polls end after the same time: %v", waits)
 		}
 	})
 }
