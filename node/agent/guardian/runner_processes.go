@@ -84,20 +84,12 @@ func (r *Runner) owner(pid int) *task {
 }
 
 // processes lists the processes of a task, parents first.
-func (r *Runner) processes(t *task) (list []int) {
+func (r *Runner) processes(t *task) []int {
 	g := r.currentGuardian()
 	if g == nil {
 		return nil
 	}
-	for _, root := range proc.Children(g.process.Pid) {
-		if r.rootOwner(g, root) == t {
-			list = append(list, root)
-		}
-	}
-	for i := 0; i < len(list); i++ {
-		list = append(list, proc.Children(list[i])...)
-	}
-	return list
+	return proc.Trees(g.process.Pid, func(root int) bool { return r.rootOwner(g, root) == t })
 }
 
 // pidOf returns the host PID of a command's main process, or 0 if it has exited.

@@ -130,6 +130,32 @@ func Children(pid int) (list []int) {
 	return list
 }
 
+// maxRereads bounds Trees beside a command that keeps creating orphans.
+const maxRereads = 4
+
+// Trees lists the selected children of a subreaper and their descendants, parents first. A process whose
+// parent exits during the walk moves to the subreaper, so Trees then reads the subreaper's children again.
+func Trees(subreaper int, selected func(root int) bool) (list []int) {
+	seen := map[int]bool{}
+	for range maxRereads {
+		walked := len(list)
+		for _, root := range Children(subreaper) {
+			if !seen[root] && selected(root) {
+				list = append(list, root)
+			}
+			seen[root] = true
+		}
+		if len(list) == walked {
+			break
+		}
+		for i := walked; i < len(list); i++ {
+			seen[list[i]] = true
+			list = append(list, Children(list[i])...)
+		}
+	}
+	return list
+}
+
 // MainThreadChildren lists the children of the first thread of a process, which is the one that adopts orphans.
 func MainThreadChildren(pid int) []int {
 	text, _ := os.ReadFile(Path(pid, fmt.Sprintf("task/%d/children", pid)))

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/test/await"
+	"golang.org/x/sys/unix"
 )
 
 func TestProcessTree(t *testing.T) {
@@ -39,6 +40,38 @@ func TestProcessTree(t *testing.T) {
 	}
 	KillTree(child, 0)
 	await.True(t, "the shell exits after its child", func() bool { s, _ := ReadStat(child); return s.Dead() })
+}
+
+// A daemon forks twice, and the process in the middle can exit at any moment.
+func TestTreesListAProcessThatIsOrphanedDuringTheWalk(t *testing.T) {
+	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
+		t.Skip("needs PR_SET_CHILD_SUBREAPER: ", err)
+	}
+	defer unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 0, 0, 0, 0)
+	c := exec.Command("sh", "-c", `sleep 1000 & echo $!; wait`)
+	out, err := c.StdoutPipe()
+	if err = errors.Join(err, c.Start()); err != nil {
+		t.Fatal(err)
+	}
+	defer c.Wait()
+	defer c.Process.Kill()
+	parent, daemon := c.Process.Pid, 0
+	if _, err := fmt.Fscan(out, &daemon); err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Wait4(daemon, nil, 0, nil)
+	defer unix.Kill(daemon, unix.SIGKILL)
+
+	got := Trees(os.Getpid(), func(root int) bool {
+		if root == parent {
+			_ = c.Process.Kill()
+			await.True(t, "the daemon is an orphan", func() bool { s, _ := ReadStat(daemon); return s.Parent == os.Getpid() })
+		}
+		return root == parent || root == daemon
+	})
+	if want := []int{parent, daemon}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
 }
 
 // gVisor lists all threads of a child in /proc.
