@@ -68,3 +68,20 @@ func TestLookupOfOneBundleSearchesForALeader(t *testing.T) {
 		}
 	})
 }
+
+// Without the pause, every event would make all agents of a large cluster call at the same moment.
+func TestEventPollPausesOnlyInALargeClusterAfterCatchingUp(t *testing.T) {
+	for _, c := range []struct {
+		stagger, pause time.Duration
+		behind         uint64
+	}{{0, 0, 0}, {time.Second, time.Second, 0}, {time.Second, 0, 1}} {
+		virtualtime.Test(t, func(t *testing.T) {
+			n, began := leaderlessAgent(t, c.stagger), time.Now()
+			n.newestPolled.Store(c.behind)
+			_, err := n.pollEvents(t.Context(), Query{Kind: QueryEvents, Stale: true})
+			if took := time.Since(began); !hasCode(err, sup.CodeNoLeader) || took < c.pause || took > 2*c.pause {
+				t.Errorf("%+v: got %v after %s", c, err, took)
+			}
+		})
+	}
+}

@@ -74,6 +74,25 @@ func TestL6TransferOnSlowDisksKeepsLeases(t *testing.T) {
 	}
 }
 
+// One transfer waits for a server that does not answer, while the other succeeds.
+func TestCompetingTransferSaysWhoLeads(t *testing.T) {
+	t.Parallel()
+	runElections(t, 1, func(c *randomCluster) {
+		old, followers := c.roles()
+		c.isolate(followers[1])
+		lost := make(chan error)
+		go func() {
+			// TransferLeadership would ask the next leader instead, if it noticed the change before the answer.
+			_, err := old.running().server().handleTransfer(c.ctx, transferRequest{To: followers[1].name})
+			lost <- err
+		}()
+		_, won := old.running().TransferLeadership(c.ctx, followers[0].name)
+		if err := <-lost; won != nil || !strings.Contains(errorString(err), string(old.name)+" is no longer the leader") {
+			c.fail("the transfers returned %v and %v", won, err)
+		}
+	})
+}
+
 // If the stall ends during the election, the leader's entries must not put a voter ahead of the candidate.
 func TestL6StallOnSlowDisksCostsAtMostOneTerm(t *testing.T) {
 	t.Parallel()

@@ -1,9 +1,11 @@
 package routing
 
 import (
+	"context"
 	"testing"
 	"time"
 
+	"github.com/supnode/supnode/node/internal/peers"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/virtual"
 	"github.com/supnode/supnode/test/virtualtime"
@@ -21,6 +23,31 @@ func TestAgentOfALargeClusterKeepsItsReadSourceInAnElection(t *testing.T) {
 			if source.Name != "n2" || source.Connected.Done() != nil {
 				t.Errorf("with the leader %q, the source is %+v", leader, source)
 			}
+		}
+	})
+}
+
+// A new leader would otherwise send all of its readers to the followers at once, each with a handshake.
+func TestAgentsOfALargeClusterLeaveTheLeaderGradually(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		network := virtual.NewNetwork()
+		for _, name := range []sup.NodeName{"n1", "n2"} {
+			openVirtualPort(t, network, name).Handle(peers.MethodWho, func(context.Context, sup.NodeName, []byte) (any, error) {
+				return peers.WhoReply{Leader: "n1"}, nil
+			})
+		}
+		r := newLargeClusterAgent(t, network)
+		r.connection.Swap(newConnection("n1")).end()
+		const checks = 400
+		left := 0
+		for range checks {
+			r.source.name, r.source.checkedAt = "n1", time.Time{}
+			if r.ReadSource(t.Context()).Name == "n2" {
+				left++
+			}
+		}
+		if left == 0 || left > checks/3 {
+			t.Errorf("%d of %d checks have chosen the follower, want about %d", left, checks, checks/checksAtLeader)
 		}
 	})
 }
