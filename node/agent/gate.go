@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"runtime"
 	"slices"
 	"sync"
 
@@ -36,6 +37,8 @@ type gate struct {
 	verified bool
 	// final means that the machine has stopped, and Run waits for the children.
 	final bool
+	// spareTurns is how often run may still yield to the other goroutines instead of exiting.
+	spareTurns int
 
 	// childrenMu guards children. It is separate from mu and locked after it, because a runner may
 	// report an exit from within a call that the gate makes.
@@ -163,6 +166,10 @@ func (g *gate) verify() bool {
 	return g.verified
 }
 
+// turnsToStop is how many turns of Go's run queue the children get beyond the fence budget if their lease had no
+// deadline. In a busy program, a timer wakes the gate long before a canceled actor has had its turn.
+const turnsToStop = 8
+
 // finish bounds the wait for the children once the machine has stopped, also if the lease has no deadline
 // or a verified fence has waived the exit.
 func (g *gate) finish(ttl int64) {
@@ -170,7 +177,7 @@ func (g *gate) finish(ttl int64) {
 	defer g.mu.Unlock()
 	by := g.clock.Now() + ttl
 	if g.deadline == endless {
-		g.deadline = by
+		g.deadline, g.spareTurns = by, turnsToStop
 	}
 	if g.closed && g.verified {
 		g.exitAt = by
@@ -190,6 +197,10 @@ func (g *gate) wake() {
 func (g *gate) run(ctx context.Context) {
 	for {
 		at, why := g.enforce()
+		if why != "" && g.takeSpareTurn() {
+			runtime.Gosched()
+			continue
+		}
 		if why != "" {
 			g.exit(why)
 			return
@@ -208,6 +219,13 @@ func (g *gate) run(ctx context.Context) {
 		}
 		stop()
 	}
+}
+
+func (g *gate) takeSpareTurn() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.spareTurns--
+	return g.spareTurns >= 0
 }
 
 // enforce closes the gate if the deadline has passed. It returns when to call it again, or the
