@@ -210,17 +210,23 @@ func (h *Hub) run(ctx context.Context, w *watcher) {
 
 // retry calls f until it succeeds. It reports false if ctx or the node ends first.
 func (h *Hub) retry(ctx context.Context, f func() error) bool {
-	began := time.Now()
-	for err := f(); err != nil; err = f() {
-		if time.Since(began) >= warnAfter && !h.warned.Swap(true) {
-			h.log.Warn("monitors cannot read the state of the cluster, and keep trying", "error", err)
+	for failingSince := time.Now(); ; {
+		began := time.Now()
+		err := f()
+		if err == nil {
+			h.warned.Store(false)
+			return true
+		}
+		if time.Since(began) >= warnAfter { // it has been following the events until now
+			failingSince = time.Now()
 		}
 		if h.life.Sleep(ctx, retryInterval) != nil {
 			return false
 		}
+		if time.Since(failingSince) >= warnAfter && !h.warned.Swap(true) {
+			h.log.Warn("monitors cannot read the state of the cluster, and keep trying", "error", err)
+		}
 	}
-	h.warned.Store(false)
-	return true
 }
 
 func (h *Hub) await(ctx context.Context, c <-chan struct{}) bool {

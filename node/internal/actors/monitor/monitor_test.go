@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -29,4 +30,21 @@ func TestLongRetryIsLoggedOnce(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A feed fails when its history is compacted, and when its last monitor ends.
+func TestFeedThatFailsRarelyIsNotLogged(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		var logged strings.Builder
+		log := hclog.New(&hclog.LoggerOptions{Output: &logged})
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Hour)
+		defer cancel()
+		New(nil, lifetime.New("n1", log), nil, log).retry(ctx, func() error {
+			time.Sleep(time.Hour)
+			return errors.New("the feed has ended")
+		})
+		if logged.Len() > 0 {
+			t.Errorf("the log has:\n%s", &logged)
+		}
+	})
 }
