@@ -57,6 +57,9 @@ func (r *Router) ReadSource(ctx context.Context) ReadSource {
 	case <-ctx.Done():
 		return ReadSource{Connected: connected, MaxWait: ttl}
 	}
+	if leader == "" && (s.name == "" || r.peers.Book.HasFailed(s.name)) { // a check would only wait for silent servers
+		return ReadSource{Connected: connected, MaxWait: ttl}
+	}
 	isDue := s.leader != leader || time.Since(s.checkedAt) >= ttl
 	isElecting := isLarge && s.name != "" && (leader == "" || r.LeaderIsNew())
 	if isDue && !isElecting || r.peers.Book.HasFailed(s.name) {

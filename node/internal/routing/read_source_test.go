@@ -51,3 +51,15 @@ func TestAgentsOfALargeClusterLeaveTheLeaderGradually(t *testing.T) {
 		}
 	})
 }
+
+// The read must have time left to ask the servers that still answer.
+func TestAgentWithoutALeaderWaitsForNoSilentServer(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		network := virtual.NewNetwork()
+		network.Start("n1") // it finishes no handshake
+		r, began := newLargeClusterAgent(t, network), time.Now()
+		if source := r.ReadSource(t.Context()); source.Name != "" || time.Since(began) > 0 {
+			t.Errorf("got %+v after %s", source, time.Since(began))
+		}
+	})
+}
