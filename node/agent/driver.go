@@ -213,12 +213,15 @@ func (d *Driver) Close() {
 // defaultLeaveTimeout is the timeout of Leave when its context has no deadline.
 const defaultLeaveTimeout = 30 * time.Second
 
+// maxLeaveTimeout keeps a distant deadline from overflowing the clock.
+const maxLeaveTimeout = 365 * 24 * time.Hour
+
 // Leave hands the children over to other nodes before ctx's deadline, and then stops the agent
 // (P3). It returns the children that were stopped in place instead.
 func (d *Driver) Leave(ctx context.Context) (kept []sup.Key, err error) {
 	timeout := defaultLeaveTimeout
 	if at, ok := ctx.Deadline(); ok {
-		timeout = time.Until(at)
+		timeout = min(time.Until(at), maxLeaveTimeout)
 	}
 	timeout -= min(timeout/10, time.Second) // to return before ctx ends, on a busy machine too
 	d.inbox.put(Leave{By: d.o.Clock.Now() + int64(max(0, timeout))})
