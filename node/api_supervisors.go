@@ -36,13 +36,13 @@ func (n *Node) warn(ctx context.Context, s sup.Spec) {
 	n.logWarnings(s, warning.Spread(s.Name, &s, func() ([]sup.NodeInfo, error) { return n.Nodes(ctx) }))
 }
 
-// checkArgs returns an error if this node has a behavior, and cannot decode args for it.
-func (n *Node) checkArgs(behavior string, args []json.RawMessage) error {
+// checkArgs reports whether this node has a behavior, and returns an error if it cannot decode args for it.
+func (n *Node) checkArgs(behavior string, args []json.RawMessage) (registered bool, err error) {
 	if n.cfg.Behaviors == nil {
-		return nil
+		return false, nil
 	}
-	b, _ := n.cfg.Behaviors.Get(behavior)
-	return argcheck.Check(b, args)
+	b, registered := n.cfg.Behaviors.Get(behavior)
+	return registered, argcheck.Check(b, args)
 }
 
 // logWarnings logs the warnings of a manifest that need no cluster, and then more.

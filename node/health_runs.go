@@ -61,6 +61,9 @@ func (l *runLog) causeOf(k sup.Key, e sup.Event) (cause string) {
 		for _, run := range c.Schedule.Runs() {
 			if run.ID == e.Run && run.ScheduledAt.Equal(*e.ScheduledAt) {
 				cause = run.Cause
+				if attempts := run.LoggedAttempts(); cause == "" && len(attempts) > 0 {
+					cause = attempts[len(attempts)-1].Cause
+				}
 			}
 		}
 	})

@@ -3,6 +3,7 @@ package node_test
 import (
 	"context"
 	"errors"
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -31,7 +32,7 @@ func TestLogShowsEveryRunThatDoesNotSucceed(t *testing.T) {
 		byEnsure, byRuns string
 	}{
 		"success":     {"billing", 0, "", ""},
-		"error":       {"billing", -1, "", "status=failed"},
+		"error":       {"billing", -1, "", `status=failed scheduled_at=2000-01-01T00:01:00Z reason="failed with an error"`},
 		"timeout":     {"billing", 1, "", "status=timed_out"},
 		"unknown":     {"biling", 0, "until a node registers", "scheduled run cannot start"},
 		"undecodable": {"billing", "one", "correct its arguments", "status=failed"},
@@ -62,6 +63,12 @@ func TestLogShowsEveryRunThatDoesNotSucceed(t *testing.T) {
 
 func TestLocalNodeFollowsALongDeadlineOfLeave(t *testing.T) {
 	t.Parallel()
+	for _, timeout := range []time.Duration{3 * time.Minute, math.MaxInt64} {
+		checkLeaveWithin(t, timeout)
+	}
+}
+
+func checkLeaveWithin(t *testing.T, timeout time.Duration) {
 	virtualtime.Test(t, func(t *testing.T) {
 		var aborted error
 		n, err := node.StartLocal(t.Context(), t.TempDir(), actor.Func("export", func(ctx context.Context, _ struct{}) error {
@@ -75,7 +82,7 @@ func TestLocalNodeFollowsALongDeadlineOfLeave(t *testing.T) {
 		_, err = supervisor.Ensure(t.Context(), n, supervisor.Options{Name: "app", Children: []supervisor.ChildSpec{child}})
 		expect.NoError(t, err)
 		time.Sleep(time.Second)
-		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		defer cancel()
 		expect.NoError(t, errors.Join(n.Leave(ctx), aborted))
 	})

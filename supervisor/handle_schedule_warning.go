@@ -31,14 +31,19 @@ func (h *Handle) warnOfUnrunnableSchedules(ctx context.Context, o Options) {
 		if !sink.First(fmt.Sprintf("%s %q %s", k, c.Behavior, c.Args)) { // a program may call Ensure for every request
 			continue
 		}
+		if sink.CheckArgs != nil { // the cluster may not know this node yet
+			registered, err := sink.CheckArgs(c.Behavior, c.Args)
+			if err != nil {
+				sink.Warn("the runs of a scheduled child will fail in this program; correct its arguments", "child", k.String(), "error", err)
+			}
+			if registered {
+				continue
+			}
+		}
 		nodes, err := readNodes()
 		hasBehavior := func(n NodeInfo) bool { return slices.Contains(n.Behaviors, c.Behavior) }
 		if err == nil && !slices.ContainsFunc(nodes, hasBehavior) {
 			sink.Warn("a scheduled child cannot run until a node registers its behavior", "child", k.String(), "behavior", c.Behavior)
-		} else if sink.CheckArgs != nil {
-			if err := sink.CheckArgs(c.Behavior, c.Args); err != nil {
-				sink.Warn("the runs of a scheduled child will fail in this program; correct its arguments", "child", k.String(), "error", err)
-			}
 		}
 	}
 }

@@ -2,7 +2,10 @@
 // public API of package actor.
 package argcheck
 
-import "encoding/json"
+import (
+	"encoding/json"
+	"fmt"
+)
 
 // Holder gives a check to the behavior that embeds it. It has no exported fields or methods.
 type Holder struct{ check func([]json.RawMessage) error }
@@ -13,7 +16,12 @@ func NewHolder(check func([]json.RawMessage) error) Holder { return Holder{check
 func (h Holder) checkArgs(args []json.RawMessage) error { return h.check(args) }
 
 // Check returns the error with which a behavior would fail to decode args. It returns nil if the behavior has no Holder.
-func Check(behavior any, args []json.RawMessage) error {
+func Check(behavior any, args []json.RawMessage) (err error) {
+	defer func() {
+		if p := recover(); p != nil { // as in a start, the application's UnmarshalJSON must not end the program
+			err = fmt.Errorf("panic while decoding the arguments: %v", p)
+		}
+	}()
 	if h, ok := behavior.(interface{ checkArgs([]json.RawMessage) error }); ok {
 		return h.checkArgs(args)
 	}

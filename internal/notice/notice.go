@@ -13,8 +13,8 @@ const maxKeys = 1 << 14
 // Sink logs the warnings of one node or client. It is safe for concurrent use.
 type Sink struct {
 	Warn func(msg string, args ...any)
-	// CheckArgs reports whether this program can decode the arguments of one of its behaviors. It is nil for a client.
-	CheckArgs func(behavior string, args []json.RawMessage) error
+	// CheckArgs reports whether this program has a behavior, and why it cannot decode its arguments. It is nil for a client.
+	CheckArgs func(behavior string, args []json.RawMessage) (registered bool, err error)
 
 	mu   sync.Mutex // guards seen
 	seen map[any]bool
