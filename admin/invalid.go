@@ -125,7 +125,7 @@ var restarts = map[string]string{
 
 // noRestart translates a policy that never restarts a crashed service, as the Compose converter does. A temporary
 // child would also vanish when its node restarts.
-const noRestart = "transient, with max_retries: 0 and backoff: {}"
+const noRestart = "transient, with max_retries: 0 and backoff: {}, under strategy one_for_one"
 
 // suggestValue suggests the closest known value.
 func suggestValue(text string, known []string) string {

@@ -27,3 +27,21 @@ func TestWarningAboutPortAdvisesBraces(t *testing.T) {
 		t.Errorf("got %q and %v", warnings, errs)
 	}
 }
+
+func TestTranslationOfRestartNoDrawsNoWarning(t *testing.T) {
+	s, errs := specOfChild(t, `{"id": "web", "command": "/bin/web", "restart": "transient", "max_retries": 0, "backoff": {}}`).Prepared()
+	if warnings := s.Warnings(); errs != nil || len(warnings) > 0 {
+		t.Errorf("got %q and %v", warnings, errs)
+	}
+}
+
+func TestErrorOfATemplateNamesTheFieldAsWritten(t *testing.T) {
+	var s Spec
+	manifest := `{"name": "shop", "strategy": "simple_one_for_one", "child_template": {"command": "/bin/true", "volumes": ["data"]}}`
+	if err := json.Unmarshal([]byte(manifest), &s); err != nil {
+		t.Fatal(err)
+	}
+	if _, errs := s.Prepared(); len(errs) != 1 || errs[0].Location != "child_template.volumes" {
+		t.Errorf("got %v", errs)
+	}
+}

@@ -62,7 +62,11 @@ func (c ChildSpec) unflattened() ChildSpec {
 		return c
 	}
 	var v validator
-	if nested := v.flat("", c); len(v.errors) == 0 {
+	at := ""
+	if c.ID == "" { // it may be a template, which has further rules
+		at = "child_template."
+	}
+	if nested := v.flat(at, c); len(v.errors) == 0 {
 		return nested
 	}
 	return c

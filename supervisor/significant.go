@@ -39,7 +39,8 @@ func (s Spec) warnings(at string) (warnings []string) {
 	const shown = 5
 	var ids []string
 	for _, c := range s.Children {
-		if c.Backoff != nil && c.Schedule == nil && s.Intensity != nil && !s.Intensity.Waits() && c.Backoff.exceeds(*s.Intensity) {
+		restarts := c.Schedule == nil && (c.MaxRetries == nil || *c.MaxRetries > 0)
+		if c.Backoff != nil && restarts && s.Intensity != nil && !s.Intensity.Waits() && c.Backoff.exceeds(*s.Intensity) {
 			warnings = append(warnings, fmt.Sprintf("the backoff of %q allows more than %d restarts within %s, so a crash loop will stop the supervisor: "+
 				"set exceeded: wait in restart_intensity, or raise max_restarts", at+string(c.ID), s.Intensity.MaxRestarts, s.Intensity.Within))
 		}

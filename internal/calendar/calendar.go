@@ -48,7 +48,7 @@ var parser = cron.MustNewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month 
 var fieldNames = []string{"minute", "hour", "day of month", "month", "day of week"}
 
 // extendedSyntax matches the last day, the nearest weekday and the nth weekday of Quartz.
-var extendedSyntax = regexp.MustCompile(`(?i)#|(^|[\d,])(L|LW|W)($|[,-])`)
+var extendedSyntax = regexp.MustCompile(`(?i)#|((^|[\d,])LW?|\dW)($|[,-])`)
 
 // Cron parses a five-field expression or a descriptor such as @daily.
 func Cron(expr string, zone *time.Location) (Calendar, error) {

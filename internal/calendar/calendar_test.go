@@ -113,4 +113,7 @@ func TestExtendedSyntaxAdvisesNoOptionOfTheLibrary(t *testing.T) {
 			t.Errorf("%s: %v", expr, err)
 		}
 	}
+	if _, err := Cron("0 0 * * M,W,F", time.UTC); err == nil || strings.Contains(err.Error(), "not supported") {
+		t.Errorf("for abbreviated weekdays: %v", err)
+	}
 }
