@@ -79,8 +79,9 @@ type Config struct {
 
 	Manifests []sup.Spec // supervisors to create, each once in the cluster's lifetime
 	File      string     // optional source file of Manifests, named in drift warnings
-	// If both Logger and Slog are nil, the node reports only four things, to slog.Default: that a supervisor
-	// gave up, that keys have outlived their supervisor, that Ensure ignored options, and that an upgrade is pending.
+	// If both Logger and Slog are nil, the node reports only these things, to slog.Default: that a supervisor
+	// gave up, that keys have outlived their supervisor, that Ensure ignored options, that a scheduled child cannot
+	// run, that the program delays the node, and that an upgrade is pending.
 	Logger  hclog.Logger
 	Slog    *slog.Logger // takes precedence over Logger
 	Version string

@@ -135,6 +135,7 @@ func (r *Runner) checkFence() {
 		r.alarmAt = now + max(agent.Lease{Deadline: r.deadline, Fence: r.fenceBudget}.Grace(now)/2, int64(minGrace))
 		r.alarm.Set(r.alarmAt)
 	case r.verifyFence():
+		r.config.Logger.Warn("the commands were killed in time; the node registers again once its guardian has confirmed that")
 		r.alarmAt, r.groupsKilled = 0, false
 	default:
 		r.config.Logger.Error("guardian missed the fence deadline; killing it", "commands", unconfirmed)

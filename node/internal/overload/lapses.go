@@ -60,7 +60,7 @@ func (r Reading) Cause() string {
 		return fmt.Sprintf("%s, and its host waited for a disk (pressure %.0f%%); reduce the load on that disk, or raise lease_ttl", late, r.Disk)
 	case r.CPU >= highCPUPressure:
 		return fmt.Sprintf("%s, and its host was short of CPU time (pressure %.0f%%); "+
-			"set limits.cpus for the busiest command, or raise lease_ttl", late, r.CPU)
+			"set limits.cpus for the busiest command, bound the work of a Go program, or raise lease_ttl", late, r.CPU)
 	case r.programBusy:
 		return late + ", and waited behind the goroutines of its program; limit those that compute at once, or raise lease_ttl"
 	}

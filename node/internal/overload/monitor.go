@@ -86,9 +86,10 @@ func (m *Monitor) Run(ctx context.Context) {
 		m.record(measureTurn())
 		if turn := m.repeatedTurn(); turn > 0 && m.cfg.Log != nil && time.Since(warnedAt) >= warningInterval {
 			warnedAt = time.Now()
-			m.cfg.Log.Warn("the program's goroutines delay its node, which may lose its lease and restart its actors; "+
+			// A host that gives the process no time also lengthens a turn.
+			m.cfg.Log.Warn("the program's goroutines or a busy host delay this node, which may lose its lease and restart its actors; "+
 				"limit the goroutines that compute at once, raise lease_ttl, or run the program as an agent of idle servers",
-				"delay", turn.Round(time.Millisecond), "lease_ttl", m.cfg.TTL())
+				"delay", turn.Round(time.Millisecond), "lease_ttl", m.cfg.TTL(), "cpu_pressure", formatPressure(m.readPressure().CPU))
 		}
 	}
 }
