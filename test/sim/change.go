@@ -116,7 +116,7 @@ func (ch *change) answered(r fsm.Result, epoch int) {
 		}
 		for _, k := range ch.named {
 			k.belief, k.place = unknown, place{}
-			w.ledger.markReverted(k)
+			w.ledger.markReverted(k, r.Problem)
 		}
 		for _, k := range f.kids {
 			k.belief = unknown

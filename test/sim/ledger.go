@@ -196,9 +196,12 @@ func (g *ledger) holds(k *clientChild, o *fsm.Outcome) {
 	}
 }
 
-// markReverted records that a failed apply reverted a child to its exited state (S50).
-func (g *ledger) markReverted(k *clientChild) {
-	if f := g.fact(k.key); f.last != nil && f.last.dead && !f.last.inited {
+// markReverted records that a failed apply reverted a child to its exited state, because it did not start (S50)
+// or crashed during its turn (S54).
+func (g *ledger) markReverted(k *clientChild, p *sup.Problem) {
+	f := g.fact(k.key)
+	failedApply := p.Code == sup.CodeInitFailed && k.key == sup.Key{Supervisor: p.Supervisor, Child: p.Child}
+	if f.last != nil && f.last.dead && (!f.last.inited || failedApply && !f.cleanEnd) {
 		f.cleanEnd = f.last.wasDown
 	}
 }

@@ -1,6 +1,10 @@
 package sim
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/supnode/supnode/test/machine"
+)
 
 func addMessages(p *Plan) {
 	p.Traders, p.Most, p.Clients = true, 2, 1
@@ -31,4 +35,10 @@ func TestKeysSurviveEveryStart(t *testing.T) {
 			t.Errorf("only %d messages were delivered", stats.Messages)
 		}
 	}
+}
+
+// A finished child stays down after an apply has started it with another spec, and it has crashed (S54).
+func TestFinishedChildIsRevertedAfterACrash(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
+	swarm(t, []uint64{646226270}, Options{Tune: addMessages})
 }
