@@ -136,21 +136,36 @@ type effects struct{ saved, credited, rung int }
 var once = effects{1, 1, 1}
 
 func countEffects(ctx context.Context, n *Node, d deposit) (effects, error) {
-	count := func(ids []int) int { return len(slices.DeleteFunc(ids, func(id int) bool { return id != d.ID })) }
-	from, err := readCall.Call(ctx, accountRef(n, d.From), struct{}{})
-	if err != nil {
-		return effects{}, err
-	}
-	to, err := readCall.Call(ctx, accountRef(n, d.To), struct{}{})
-	return effects{count(from.Saved), count(to.Credited), count(from.Rung)}, err
+	read, err := readAccounts(ctx, n, d.From, d.To)
+	return effectsOf(d, read), err
 }
 
+func readAccounts(ctx context.Context, n *Node, keys ...string) (read map[string]account, err error) {
+	read = map[string]account{}
+	for _, key := range keys {
+		if read[key], err = readCall.Call(ctx, accountRef(n, key), struct{}{}); err != nil {
+			return nil, err
+		}
+	}
+	return read, nil
+}
+
+func effectsOf(d deposit, read map[string]account) effects {
+	count := func(ids []int) int {
+		return len(slices.DeleteFunc(slices.Clone(ids), func(id int) bool { return id != d.ID }))
+	}
+	return effects{count(read[d.From].Saved), count(read[d.To].Credited), count(read[d.From].Rung)}
+}
+
+// audit reads each account once. On slow disks, the others passivate while one starts, so two calls for each
+// deposit could outlast the deadline.
 func (b *bank) audit(ctx context.Context, n *Node) error {
+	read, err := readAccounts(ctx, n, "a", "b", "c", "d")
+	if err != nil {
+		return err
+	}
 	for _, d := range b.deposits {
-		got, err := countEffects(ctx, n, d)
-		switch {
-		case err != nil:
-			return err
+		switch got := effectsOf(d, read); {
 		case got == once && !d.Refused, got == effects{} && !d.Acked:
 		default:
 			return fmt.Errorf("%+v has the effects %+v", d, got)
