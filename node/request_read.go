@@ -84,13 +84,17 @@ func (n *Node) readStale(ctx context.Context, q Query) (Answer, error) {
 func (n *Node) readElsewhere(ctx context.Context, q Query, unanswered error) (Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx)+q.Wait)
 	defer cancel()
-	a, err := n.readFrom(ctx, n.router.ReadSource(ctx), q, unanswered)
+	choose := n.router.ReadSource
+	if q.Wait == 0 {
+		choose = n.router.QuickReadSource
+	}
+	a, err := n.readFrom(ctx, choose(ctx), q, unanswered)
 	if !errors.Is(err, errSourceChanged) {
 		return a, err
 	}
 	ctx, cancel = context.WithTimeout(ctx, request.LeaderTimeout(ctx))
 	defer cancel()
-	source := n.router.ReadSource(ctx)
+	source := choose(ctx)
 	source.Connected, q.Wait = context.Background(), 0 // the second attempt runs to its end
 	return n.readFrom(ctx, source, q, unanswered)
 }

@@ -38,6 +38,15 @@ type sourceChoice struct {
 	checkedAt time.Time
 }
 
+// QuickReadSource is ReadSource for a read that does not wait for events. Without a leader it checks no server,
+// because it would only wait for the silent ones. Event polls need that check, which paces them in an election.
+func (r *Router) QuickReadSource(ctx context.Context) ReadSource {
+	if leader, connected := r.Connection(); leader == "" {
+		return ReadSource{Connected: connected}
+	}
+	return r.ReadSource(ctx)
+}
+
 // ReadSource chooses the server for a stale read. The caller reports a failed read with Book.MarkFailed.
 func (r *Router) ReadSource(ctx context.Context) ReadSource {
 	leader, connected := r.Connection()
@@ -55,9 +64,6 @@ func (r *Router) ReadSource(ctx context.Context) ReadSource {
 	case s.lock <- struct{}{}:
 		defer func() { <-s.lock }()
 	case <-ctx.Done():
-		return ReadSource{Connected: connected, MaxWait: ttl}
-	}
-	if leader == "" && (s.name == "" || r.peers.Book.HasFailed(s.name)) { // a check would only wait for silent servers
 		return ReadSource{Connected: connected, MaxWait: ttl}
 	}
 	isDue := s.leader != leader || time.Since(s.checkedAt) >= ttl

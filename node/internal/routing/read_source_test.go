@@ -58,7 +58,7 @@ func TestAgentWithoutALeaderWaitsForNoSilentServer(t *testing.T) {
 		network := virtual.NewNetwork()
 		network.Start("n1") // it finishes no handshake
 		r, began := newLargeClusterAgent(t, network), time.Now()
-		if source := r.ReadSource(t.Context()); source.Name != "" || time.Since(began) > 0 {
+		if source := r.QuickReadSource(t.Context()); source.Name != "" || time.Since(began) > 0 {
 			t.Errorf("got %+v after %s", source, time.Since(began))
 		}
 	})
