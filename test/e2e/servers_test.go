@@ -16,6 +16,7 @@ import (
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // busyCluster is a cluster of three servers and three agents. n6 stays an agent, and has the children that nothing may disturb.
@@ -29,7 +30,12 @@ type busyCluster struct {
 
 func startBusyCluster(t *testing.T) *busyCluster {
 	t.Helper()
-	s := &busyCluster{Cluster: harness.Start(t, harness.Config{Nodes: 6, Servers: 3})}
+	return startBusyClusterWithLease(t, machine.Lease)
+}
+
+func startBusyClusterWithLease(t *testing.T, ttl time.Duration) *busyCluster {
+	t.Helper()
+	s := &busyCluster{Cluster: harness.Start(t, harness.Config{Nodes: 6, Servers: 3, Timing: harness.Lease(500*time.Millisecond, ttl)})}
 	ctx := s.Ctx
 	s.Must(s.API.StartSupervisor(ctx, sleepers("quiet", "n6", 3), "quiet"))
 	await.Nil(t, "the quiet children to run", func() (err error) {
@@ -199,7 +205,7 @@ func TestGrowToFiveAndShrinkToThree(t *testing.T) {
 // B0, B4: each server in turn is reinstalled under its old name; the leader is killed while the second one joins.
 func TestEveryServerIsReinstalled(t *testing.T) {
 	t.Parallel()
-	s := startBusyCluster(t)
+	s := startBusyClusterWithLease(t, 3*machine.Lease) // there is no quorum while that leader starts again
 	for i, name := range []string{"n1", "n2", "n3"} {
 		n := s.Node(name)
 		s.Must(n.Kill())
