@@ -158,7 +158,7 @@ var (
 	})
 	LeaseLapses = declare(Kind{
 		Name: "lease_lapses", Severity: Warning, Title: "NODE keeps losing its lease",
-		Meaning: "A node has lost its lease twice within 15 minutes, not counting restarts of the servers. The warning names a cause if the node has measured one.",
+		Meaning: "A node has lost its lease twice within 15 minutes, not counting changes of the leader unless the node was late. The warning names a cause if the node has measured one.",
 		Remedy:  "relieve [the host](sizing.md#small-hosts), or raise `lease_ttl`", OwnRemedy: true,
 	})
 	Clocks = declare(Kind{
