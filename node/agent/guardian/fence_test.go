@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/supnode/supnode/internal/console"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
@@ -217,7 +218,9 @@ func TestA3LateGuardianIsSparedIfAllProcessesAreKilled(t *testing.T) {
 	if ranInSubprocess(t) {
 		return
 	}
-	r := newRig(t)
+	log := must(os.Create(t.TempDir() + "/log"))
+	t.Cleanup(func() { log.Close() })
+	r := newRig(t, func(c *Config) { c.Logger = hclog.New(&hclog.LoggerOptions{Output: log}) })
 	fenced := r.startLauncher(launcherOf(launcher, slowWorker), false)
 	kept := r.startLauncher(launcherOf("setsid sleep 1000 & "+launcher, slowWorker), true)
 	g := r.suspendGuardian()
@@ -231,6 +234,9 @@ func TestA3LateGuardianIsSparedIfAllProcessesAreKilled(t *testing.T) {
 		return r.alarmAt == 0
 	})
 	await.True(t, "the fence is verified", r.VerifyFence)
+	if text := string(must(os.ReadFile(log.Name()))); !strings.Contains(text, "registers again once its guardian has confirmed") {
+		t.Errorf("the log does not say what the node waits for:\n%s", text)
+	}
 	must(0, syscall.Kill(g, syscall.SIGCONT))
 	r.waitEnd(fenced.spawn)
 	if !alive(g) || !alive(kept.worker) || alive(fenced.worker) {
