@@ -128,6 +128,26 @@ func TestSteadyAppsFit(t *testing.T) {
 	}
 }
 
+// The cap has no room for the probes of a command that started without it, as in an upgrade from 0.10.
+func TestProbesAreCappedOnlyWithTheirCommand(t *testing.T) {
+	skipUnlessGuest(t, usual)
+	startNodeWith(t, 1, "lease_ttl: 60s, heartbeat_interval: 5s", "memory_reserve: off")
+	run := func(name string) {
+		probe := fmt.Sprintf(`{command: [/bin/sh, -c, "cat /proc/self/cgroup >> /dev/shm/%s"], interval: 1s, timeout: 1m}`, name)
+		sh(t, `echo "{name: $1, children: [{id: app, command: /bin/sleep, args: [1d], liveness: $2}]}" > /tmp/app.yaml
+			supnode apply /tmp/app.yaml`, name, probe)
+	}
+	run("before")
+	sh(t, `sed -i 's/memory_reserve: off//' /etc/supnode/n1.yaml; supnode nodes restart n1; rm -f /dev/shm/before`)
+	run("after")
+	for name, want := range map[string]bool{"before": false, "after": true} {
+		eventually(t, `[ -s /dev/shm/$1 ]`, name)
+		if cgroups := sh(t, `cat /dev/shm/$1`, name); strings.Contains(cgroups, "/commands/") != want {
+			t.Errorf("the probes of the command from %s the cap ran in:\n%s", name, cgroups)
+		}
+	}
+}
+
 // neighborScript records its process ID and the time twice a second. It reads its programs from the disk, as any service does.
 const neighborScript = `while :; do echo $$ $(cut -d' ' -f1 /proc/uptime) >> /dev/shm/neighbors; sleep 0.5; done`
 
