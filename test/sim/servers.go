@@ -76,10 +76,13 @@ func (r *raftLog) tryBootstrap() bool {
 	return true
 }
 
+// stores reports whether a server would store a new entry now.
+func (h *host) stores() bool { return h.disk.slow <= h.w.now && h.writes() }
+
 // replicate replicates committed entries to all servers that the leader reaches.
 func (r *raftLog) replicate(from *host) {
 	for _, s := range r.conf {
-		if h := r.at(from, s.ID); h != nil && h.disk.slow <= r.w.now && h.writes() {
+		if h := r.at(from, s.ID); h != nil && h.stores() {
 			h.disk.term = r.term
 			h.disk.epoch, h.disk.has, h.disk.conf = r.epoch, len(r.entries), r.conf
 		}
@@ -103,7 +106,7 @@ func (r *raftLog) majority(p *process) bool {
 func (r *raftLog) commits(p *process) bool {
 	return r.majority(p) && p.h.writes() && quorumOf(r.counted(&p.h.disk), func(id raft.ServerID) bool {
 		h := r.at(p.h, id)
-		return h != nil && h.disk.slow <= r.w.now && h.writes()
+		return h != nil && h.stores()
 	})
 }
 
@@ -150,11 +153,12 @@ func (r *raftLog) changes() *leadership {
 	return l
 }
 
-// serverHealth returns the leader's view of the servers' health.
+// serverHealth returns the leader's view of the servers' health. A server that has only begun to lag is already
+// unhealthy, because reconfigure commits at once, whereas Raft would wait for a majority of the new configuration.
 func (r *raftLog) serverHealth(l *leadership, blind string) (all []voters.Found) {
 	for _, s := range r.conf {
 		is := voters.Found{Server: s}
-		if h := r.at(l.p.h, s.ID); (h == nil || h.disk.has < len(r.entries)) && !r.w.mutant.is(blind) {
+		if h := r.at(l.p.h, s.ID); (h == nil || h.disk.has < len(r.entries) || !h.stores()) && !r.w.mutant.is(blind) {
 			is.Not = "it is down, or lags"
 		}
 		all = append(all, is)
