@@ -563,11 +563,37 @@ func TestRunWithoutJournal(t *testing.T) {
 		"started long before the shutdown":  {[]history.Event{started}, history.OpRead, 9000 * ms, false},
 	} {
 		v := Truth(&history.History{
-			Clocks: good().Clocks, Heard: tt.end, Streams: []history.Stream{{Events: tt.events}},
+			Timing: good().Timing, Clocks: good().Clocks, Heard: tt.end, Streams: []history.Stream{{Events: tt.events}},
 			Calls: []history.Call{{Op: history.Op{Key: a, Kind: tt.call, Invoked: 101 * ms, Returned: 2010 * ms}}},
 		})
 		if valid := v.Violated == 0; valid != tt.valid {
 			t.Errorf("%s: valid is %v, want %v", name, valid, tt.valid)
+		}
+	}
+}
+
+// A busy machine can delay a command's first record, but not for longer than it takes to start a node.
+func TestRunWithoutJournalOnBusyMachine(t *testing.T) {
+	for name, tt := range map[string]struct {
+		reason   string
+		stopped  history.Instant
+		pressure float64
+		excused  bool
+	}{
+		"stopped soon on a busy machine":  {"shutdown", 500, 0.95, true},
+		"stopped soon on an idle machine": {"shutdown", 500, 0.05, false},
+		"stopped late on a busy machine":  {"shutdown", 3000, 0.95, false},
+		"crashed on a busy machine":       {"error", 500, 0.95, false},
+	} {
+		started, stopped := run(a, "n1", 10, history.ChildStarted, 100), stop(a, "n1", tt.reason, tt.stopped)
+		started.ID, stopped.ID = 1, 2
+		v := Truth(&history.History{
+			Timing: good().Timing, Clocks: good().Clocks, Streams: []history.Stream{{Events: []history.Event{started, stopped}}},
+			Rounds: []history.Round{{Inject: 5000 * ms, Waited: tt.pressure}},
+		})
+		delays := Report{v}.Excused(Delay)
+		if excused := len(delays) == 1; excused != tt.excused || excused == (v.Violated > 0) {
+			t.Errorf("%s: got %d violations and the delays %q", name, v.Violated, delays)
 		}
 	}
 }

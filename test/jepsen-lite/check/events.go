@@ -1,6 +1,7 @@
 package check
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -114,35 +115,66 @@ func (t *eventChecker) runs(e history.Event, c *reportedRun) {
 }
 
 // unseen checks a start event that has no journal. This is valid only if the command was stopped
-// before it could write its first record.
-func (t *eventChecker) unseen(c *reportedRun, brief bool) {
+// before it could write its first record. allowed is how long it could run undisturbed.
+func (t *eventChecker) unseen(c *reportedRun, allowed time.Duration) {
 	e := c.unseen
 	c.unseen = history.Event{}
 	switch {
-	case e.ID == 0:
-	case brief:
+	case allowed <= maxTickGap:
 		t.ambiguous("event %d: %s ran as incarnation %d on %s, and was stopped before it wrote to its journal", e.ID, e.Key(), e.Incarnation, e.Node)
+	case allowed <= history.Boot:
+		late(t.Verdict, t.h, t.roundAround(e.Time), "event %d: %s ran as incarnation %d on %s for %v, but has no record of it",
+			e.ID, e.Key(), e.Incarnation, e.Node, brief(allowed))
 	default:
 		t.violated("event %d: %s ran as incarnation %d on %s, but has no record of it", e.ID, e.Key(), e.Incarnation, e.Node)
 	}
 }
 
-// stopRequested reports whether a client requested a stop before the command could write a record. A
-// leader change can delay the exit event.
-func (t *eventChecker) stopRequested(k history.Key, since time.Time) bool {
-	at, ok := t.mono(since)
-	stops := func(o history.Op) bool {
-		return o.Key == k && o.Kind != history.OpStart && o.Kind != history.OpRead &&
-			o.Invoked <= at.Add(maxTickGap) && (o.Returned == 0 || o.Returned >= at)
+// unlimited is the time allowed to a command that nobody stopped.
+const unlimited = time.Duration(math.MaxInt64)
+
+// untilStop returns how long after its start a command was told to stop. A leader change can delay
+// the stop event, so the clients' requests count too.
+func (t *eventChecker) untilStop(started, stopped history.Event) time.Duration {
+	if stopped.Reason == "error" || stopped.Reason == "normal" {
+		return unlimited
 	}
-	return ok && (slices.ContainsFunc(t.h.Ops, stops) || slices.ContainsFunc(t.h.Calls, func(c history.Call) bool { return stops(c.Op) }))
+	allowed := stopped.Time.Sub(started.Time)
+	at, ok := t.mono(started.Time)
+	consider := func(o history.Op) {
+		stops := o.Key == stopped.Key() && o.Kind != history.OpStart && o.Kind != history.OpRead
+		if ok && stops && (o.Returned == 0 || o.Returned >= at) {
+			allowed = min(allowed, o.Invoked.Sub(at))
+		}
+	}
+	for _, o := range t.h.Ops {
+		consider(o)
+	}
+	for _, c := range t.h.Calls {
+		consider(c.Op)
+	}
+	return allowed
 }
 
-// shutDownAfter reports whether the harness began to stop the cluster before a command that started at
-// the given time could write a record. The consumers receive no events of that shutdown.
-func (t *eventChecker) shutDownAfter(started time.Time) bool {
-	at, ok := t.mono(started)
-	return ok && t.h.Heard != 0 && t.h.Heard <= at.Add(maxTickGap)
+// untilShutdown returns how long after a command's start the harness began to stop the cluster. The
+// consumers receive no events of that shutdown.
+func (t *eventChecker) untilShutdown(started history.Event) time.Duration {
+	at, ok := t.mono(started.Time)
+	if !ok || t.h.Heard == 0 {
+		return unlimited
+	}
+	return t.h.Heard.Sub(at)
+}
+
+// roundAround returns the round whose load applies to a time. A scenario measures its load from its
+// start, which precedes its fault.
+func (t *eventChecker) roundAround(wall time.Time) history.Round {
+	at, _ := t.mono(wall)
+	r, ok := roundOf(t.h, at)
+	if !ok && len(t.h.Rounds) > 0 {
+		return t.h.Rounds[0]
+	}
+	return r
 }
 
 // nearFault reports whether a fault hit the event's node within one startup time of the event.
@@ -168,8 +200,9 @@ func (t *eventChecker) stopped(e history.Event, c *reportedRun) {
 		return // an incarnation that exited before its start was reported
 	}
 	c.running = false
-	asked := e.Reason != "error" && e.Reason != "normal"
-	t.unseen(c, asked && (e.Time.Sub(c.unseen.Time) <= maxTickGap || t.stopRequested(e.Key(), c.unseen.Time)))
+	if c.unseen.ID != 0 {
+		t.unseen(c, t.untilStop(c.unseen, e))
+	}
 	at, ok := t.mono(e.Time)
 	if !ok {
 		t.ambiguous("event %d: the wall clock changed during the run", e.ID)
@@ -232,7 +265,9 @@ func (t *eventChecker) checkUnreported() {
 	}
 	for _, k := range sortedKeys(t.children) {
 		t.setSubject(0, k)
-		t.unseen(t.children[k], t.shutDownAfter(t.children[k].unseen.Time))
+		if c := t.children[k]; c.unseen.ID != 0 {
+			t.unseen(c, t.untilShutdown(c.unseen))
+		}
 		if c := t.children[k]; c.from != "" {
 			t.violated("%s went from %s to %s without child_migrated", k, c.from, c.node)
 		} else if c.lost != "" {
