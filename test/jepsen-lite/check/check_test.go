@@ -589,7 +589,10 @@ func TestRunWithoutJournalOnBusyMachine(t *testing.T) {
 		started.ID, stopped.ID = 1, 2
 		v := Truth(&history.History{
 			Timing: good().Timing, Clocks: good().Clocks, Streams: []history.Stream{{Events: []history.Event{started, stopped}}},
-			Rounds: []history.Round{{Inject: 5000 * ms, Waited: tt.pressure}},
+			Rounds: []history.Round{
+				{Inject: 10 * ms, Converged: 50 * ms, Waited: 1 - tt.pressure},
+				{Inject: 5000 * ms, Converged: 6000 * ms, Waited: tt.pressure},
+			},
 		})
 		delays := Report{v}.Excused(Delay)
 		if excused := len(delays) == 1; excused != tt.excused || excused == (v.Violated > 0) {

@@ -115,22 +115,22 @@ func (t *eventChecker) runs(e history.Event, c *reportedRun) {
 }
 
 // unseen checks a start event that has no journal. This is valid only if the command was stopped
-// before it could write its first record. allowed is how long it could run undisturbed.
-func (t *eventChecker) unseen(c *reportedRun, allowed time.Duration) {
+// before it could write its first record. undisturbed is how long it ran until then.
+func (t *eventChecker) unseen(c *reportedRun, undisturbed time.Duration) {
 	e := c.unseen
 	c.unseen = history.Event{}
 	switch {
-	case allowed <= maxTickGap:
+	case undisturbed <= maxTickGap:
 		t.ambiguous("event %d: %s ran as incarnation %d on %s, and was stopped before it wrote to its journal", e.ID, e.Key(), e.Incarnation, e.Node)
-	case allowed <= history.Boot:
+	case undisturbed <= history.Boot:
 		late(t.Verdict, t.h, t.roundAround(e.Time), "event %d: %s ran as incarnation %d on %s for %v, but has no record of it",
-			e.ID, e.Key(), e.Incarnation, e.Node, brief(allowed))
+			e.ID, e.Key(), e.Incarnation, e.Node, brief(undisturbed))
 	default:
 		t.violated("event %d: %s ran as incarnation %d on %s, but has no record of it", e.ID, e.Key(), e.Incarnation, e.Node)
 	}
 }
 
-// unlimited is the time allowed to a command that nobody stopped.
+// unlimited is the undisturbed time of a command that nobody stopped.
 const unlimited = time.Duration(math.MaxInt64)
 
 // untilStop returns how long after its start a command was told to stop. A leader change can delay
@@ -139,12 +139,12 @@ func (t *eventChecker) untilStop(started, stopped history.Event) time.Duration {
 	if stopped.Reason == "error" || stopped.Reason == "normal" {
 		return unlimited
 	}
-	allowed := stopped.Time.Sub(started.Time)
+	undisturbed := stopped.Time.Sub(started.Time)
 	at, ok := t.mono(started.Time)
 	consider := func(o history.Op) {
 		stops := o.Key == stopped.Key() && o.Kind != history.OpStart && o.Kind != history.OpRead
 		if ok && stops && (o.Returned == 0 || o.Returned >= at) {
-			allowed = min(allowed, o.Invoked.Sub(at))
+			undisturbed = min(undisturbed, o.Invoked.Sub(at))
 		}
 	}
 	for _, o := range t.h.Ops {
@@ -153,7 +153,7 @@ func (t *eventChecker) untilStop(started, stopped history.Event) time.Duration {
 	for _, c := range t.h.Calls {
 		consider(c.Op)
 	}
-	return allowed
+	return undisturbed
 }
 
 // untilShutdown returns how long after a command's start the harness began to stop the cluster. The
@@ -166,13 +166,17 @@ func (t *eventChecker) untilShutdown(started history.Event) time.Duration {
 	return t.h.Heard.Sub(at)
 }
 
-// roundAround returns the round whose load applies to a time. A scenario measures its load from its
-// start, which precedes its fault.
-func (t *eventChecker) roundAround(wall time.Time) history.Round {
-	at, _ := t.mono(wall)
-	r, ok := roundOf(t.h, at)
-	if !ok && len(t.h.Rounds) > 0 {
-		return t.h.Rounds[0]
+// roundAround returns the first round that had not ended at a time, or else the last one. A round measures
+// the load before its fault too. An unknown time gets an idle round.
+func (t *eventChecker) roundAround(wall time.Time) (r history.Round) {
+	at, ok := t.mono(wall)
+	if !ok {
+		return r
+	}
+	for _, r = range t.h.Rounds {
+		if at <= max(r.Converged, r.Quiet.To) {
+			break
+		}
 	}
 	return r
 }
