@@ -40,12 +40,12 @@ type retryingTransport struct {
 // a request. And while Raft waits for the disk, its heartbeats would keep the others from voting.
 func (t *retryingTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if f, n := t.frozen.Load(), len(req.Entries); f != nil && n > 0 && req.Entries[n-1].Index > f.last {
-		// The candidate needs the entries up to f.last now. The whole request repeats them later, which is harmless.
-		if held := slices.IndexFunc(req.Entries, func(e *raft.Log) bool { return e.Index > f.last }); held > 0 {
-			part := *req
-			part.Entries = req.Entries[:held]
-			_ = t.AppendEntries(id, addr, &part, new(raft.AppendEntriesResponse)) // after an error, the transfer fails
-		}
+		// The candidate needs the commit index and the entries up to f.last now. The whole request repeats them
+		// later, and Raft must see only that response.
+		firstHeld := slices.IndexFunc(req.Entries, func(e *raft.Log) bool { return e.Index > f.last })
+		part := *req
+		part.Entries = req.Entries[:firstHeld]
+		_ = t.AppendEntries(id, addr, &part, new(raft.AppendEntriesResponse))
 		<-f.ended
 		if !t.replicatesTo(id, req.Term) { // Raft steps down before it adopts the candidate's term
 			return raft.ErrLeadershipLost
