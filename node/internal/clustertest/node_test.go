@@ -31,8 +31,10 @@ import (
 func TestMain(m *testing.M) {
 	guardian.RunIfGuardian()
 	runIfCounter()
-	machine.Parallel = 4                              // the default tests are busy, so more of them at once would delay each other's leases
-	if machine.Integration && !machine.RaceDetector { // with the race detector, even waiting clusters are busy
+	// The default tests are busy, so more of them at once would delay each other's leases. With the race detector,
+	// even waiting clusters are busy.
+	machine.Parallel = 4
+	if machine.Integration && !machine.RaceDetector {
 		machine.Parallel = 12 // many of the slow tests wait for a lease to expire
 	}
 	machine.KeepTempDirsInMemory() // a stalled disk changes the leader, and can end a lease
