@@ -6,6 +6,8 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,7 +16,7 @@ import (
 const (
 	// loadTime is how long a load runs that does not end by itself.
 	loadTime = 20 * time.Second
-	// leakTimeout bounds the time until the kernel kills a leak.
+	// leakTimeout bounds the time until a leak is killed.
 	leakTimeout = 5 * time.Minute
 	// leakMargin is the available memory, in MiB, that the slow leak does not take at once.
 	leakMargin = 90
@@ -71,6 +73,7 @@ func TestGreedyCommandHarmsOnlyItself(t *testing.T) {
 			}
 			if o.leaks() {
 				eventually(t, `supnode ps greedy | grep memory`)
+				t.Log(sh(t, `journalctl -o cat _PID=$1 | grep -e thrash -e 'child failed' | cut -c -200`, node))
 			}
 		})
 	}
@@ -123,6 +126,9 @@ func TestSteadyAppsFit(t *testing.T) {
 			eventually(t, `[ $(supnode logs app | grep -c steady) -ge 5 ]`)
 			if oomKills(t) != kills {
 				t.Errorf("the kernel has killed a process:\n%s", sh(t, `supnode ps; dmesg | tail -n 40`))
+			}
+			if killed, _ := try(`journalctl _PID=$(systemctl show -P MainPID n1) | grep 'killing the largest'`); killed != "" {
+				t.Error(killed)
 			}
 		})
 	}
@@ -180,13 +186,26 @@ func (n *neighbors) watch(o overload) {
 		time.Sleep(loadTime)
 		return
 	}
-	for oomKills(n.T) == n.kills {
-		if time.Since(n.began) > leakTimeout {
-			n.Fatalf("the kernel has killed nothing within %v", leakTimeout)
+	// The kernel does not count a kill by the node.
+	for hasRun := false; oomKills(n.T) == n.kills; time.Sleep(time.Second) {
+		if loadRuns() {
+			hasRun = true
+		} else if hasRun {
+			break
 		}
-		time.Sleep(time.Second)
+		if time.Since(n.began) > leakTimeout {
+			n.Fatalf("nothing was killed within %v", leakTimeout)
+		}
 	}
 	time.Sleep(6 * time.Second) // two leases
+}
+
+func loadRuns() bool {
+	files, _ := filepath.Glob("/proc/[1-9]*/comm")
+	return slices.ContainsFunc(files, func(file string) bool {
+		name, _ := os.ReadFile(file)
+		return string(name) == "load\n"
+	})
 }
 
 // report logs the longest stall, and returns how many processes have run.

@@ -35,6 +35,20 @@ func (c *oomCounter) kills(maxAge time.Duration) uint64 {
 	return c.count
 }
 
-// outOfMemory is the exit detail of a SIGKILL that coincided with an OOM kill.
-const outOfMemory = "possibly killed by the kernel because the host ran out of memory for commands; the kernel picks the largest, " +
-	"so if another command has grown, set limits.memory for that one; if none has, lower exec.memory_reserve"
+// These are the exit details of a SIGKILL that coincided with a kill for lack of memory.
+const (
+	outOfMemory    = "possibly killed by the kernel because the host ran out of memory for commands; the kernel" + picksLargest
+	endedThrashing = "possibly killed by the node because the host ran out of memory for commands; the node" + picksLargest
+	picksLargest   = " picks the largest, so if another command has grown, set limits.memory for that one; if none has, lower exec.memory_reserve"
+)
+
+// explainKill returns the exit detail of an unexpected SIGKILL, or "". priorOOMKills is the count before the start.
+func (r *Runner) explainKill(priorOOMKills uint64) string {
+	switch {
+	case r.cgroups.HasJustKilled():
+		return endedThrashing
+	case r.oomCounter.kills(uncached) > priorOOMKills:
+		return outOfMemory
+	}
+	return ""
+}

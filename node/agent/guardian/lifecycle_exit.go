@@ -33,8 +33,8 @@ func (r *Runner) cleanUp(t *task, status syscall.WaitStatus, fenced bool) {
 	wasKilled := diedOfSIGKILL(status) || t.isContainer() && status.ExitStatus() == 128+int(syscall.SIGKILL)
 	r.background(func() {
 		limitHit := t.cgroup.Kill(r.quit)
-		if limitHit == "" && unexpected && wasKilled && r.oomCounter.kills(uncached) > priorOOMKills {
-			limitHit = outOfMemory
+		if limitHit == "" && unexpected && wasKilled {
+			limitHit = r.explainKill(priorOOMKills)
 		}
 		tail := &outputTail{}
 		if unexpected {

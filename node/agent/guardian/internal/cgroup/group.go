@@ -127,21 +127,29 @@ func (c *Group) Kill(quit <-chan struct{}) (note string) {
 // killThreads kills the processes that have a thread in a cgroup. Unlike cgroup.procs,
 // cgroup.threads can be read in every type of cgroup.
 func killThreads(parent int, name string) error {
-	name += "/cgroup.threads"
+	tids, err := readIDs(parent, name+"/cgroup.threads")
+	for _, tid := range tids {
+		err = cmp.Or(err, unix.Kill(tid, unix.SIGKILL))
+	}
+	return err
+}
+
+// readIDs reads a cgroup's list of processes or threads.
+func readIDs(parent int, name string) (ids []int, err error) {
 	restoreAccess(parent, name, 0o400)
 	fd, err := unix.Openat(parent, name, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	file := os.NewFile(uintptr(fd), name)
 	defer file.Close()
 	text, err := io.ReadAll(file)
 	for word := range strings.FieldsSeq(string(text)) {
-		if tid, _ := strconv.Atoi(word); tid > 0 { // 0 stands for a thread in another PID namespace
-			err = cmp.Or(err, unix.Kill(tid, unix.SIGKILL))
+		if id, _ := strconv.Atoi(word); id > 0 { // 0 stands for a thread in another PID namespace
+			ids = append(ids, id)
 		}
 	}
-	return err
+	return ids, err
 }
 
 // Remove removes an empty cgroup and those below it, and logs a failure. c may be nil.

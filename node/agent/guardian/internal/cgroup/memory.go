@@ -19,6 +19,7 @@ type memory struct {
 	need     int64 // what it cannot give back without swapping or evicting its programs
 	ooms     int64 // how often it has run out
 	held     int64 // all but its caches
+	swapped  int64 // what it has in swap, or is writing there
 	refaults int64 // how many pages of files it has read again after their eviction
 	// swappable is the memory of other programs that the host could move to swap.
 	swappable int64
@@ -45,6 +46,7 @@ func readMemory(root fs.FS, dir string) (memory, error) {
 	events, _ := readCounters(root, dir+"/memory.events.local")
 	m := memory{room: available + min(before.held, after.held), need: after.held + after.mapped, ooms: events["oom"]}
 	m.held, m.refaults, m.stalled = after.held, after.refaults, readStall(root, dir)
+	m.swapped, _ = readNumber(root, dir+"/memory.swap.current")
 	kib, _ := readCounters(root, "proc/meminfo") // its error is among the others
 	m.swappable = max(0, min(kib["SwapFree"]<<10, kib["AnonPages"]<<10-max(before.held, after.held)))
 	return m, errors.Join(err1, err2, err3)

@@ -35,6 +35,7 @@ func (g *Tree) SetReserve(bytes int64) {
 		return
 	}
 	dir := filepath.Join(g.dir, commandsDir)
+	_ = write(dir, "memory.high", "max") // a restart in place may have interrupted reclaim
 	if bytes <= 0 || !slices.Contains(g.controllers, "memory") || !canStartInCgroup() {
 		_ = write(dir, "memory.max", "max") // it exists only after a restart in place
 		return
@@ -100,8 +101,11 @@ func (g *Tree) KeepReserve(quit <-chan struct{}) {
 				m.swappable = 0
 			}
 			g.adjust(&c, m)
-			if thrashing.isThrashing(m, c.bytes, time.Now()) {
-				g.endThrashing(c.bytes, m, quit)
+			if thrashing.isThrashing(m, max(c.bytes, g.writtenCap), time.Now()) {
+				if g.endThrashing(c.bytes, m, quit) {
+					c.noteKill(time.Now())
+				}
+				thrashing = thrashDetector{} // reclaim itself causes stalls
 			}
 		}
 		select {
@@ -115,7 +119,9 @@ func (g *Tree) KeepReserve(quit <-chan struct{}) {
 
 func (g *Tree) adjust(c *memoryCap, m memory) {
 	c.update(m, time.Now())
-	g.setCap(c.bytes)
+	if c.bytes >= g.writtenCap || m.held < c.bytes-leastCache { // what endThrashing has added stays until the commands fit
+		g.setCap(c.bytes)
+	}
 	warning := ""
 	if c.isShort {
 		warning = fmt.Sprintf("its commands use part of the %s that it reserves for itself, so a command that grows can stop the others; "+

@@ -3,6 +3,7 @@
 package cgroup
 
 import (
+	"os"
 	"path/filepath"
 	"runtime"
 	"strconv"
@@ -13,8 +14,11 @@ import (
 )
 
 // The kernel kills in a full cgroup only once it can evict nothing. Commands that keep reading their code into the
-// last megabyte of cache always give it something to evict, and then stall for minutes. Lowering the cap below their
-// other memory for a moment ends that: the kernel swaps if it can, and otherwise picks a victim.
+// last megabyte of cache always give it something to evict, and then stall for minutes. The node then makes the kernel
+// swap, and kills the largest process if that fails.
+//
+// A lower memory.max would make the kernel do both. But the kernel then kills until the cgroup fits, and overlooks a
+// victim with several threads while it is exiting. So it can also kill the second largest process.
 
 const (
 	// leastCache is the room for the cache below which commands can thrash.
@@ -25,10 +29,10 @@ const (
 	thrashingStall = 0.2
 	// thrashingFor is how long all that must hold.
 	thrashingFor = 3 * time.Second
-	// killPoll is how often endThrashing looks for the kernel's first kill.
-	killPoll = 5 * time.Millisecond
-	// maxLowered bounds the time for which it lowers the cap.
-	maxLowered = 5 * time.Second
+	// reclaimWithin bounds an attempt to make the kernel swap, and reclaimPause follows it.
+	reclaimWithin, reclaimPause = 2 * time.Second, 100 * time.Millisecond
+	// killExplainsFor is how long a kill counts as the possible cause of an exit.
+	killExplainsFor = 30 * time.Second
 )
 
 // thrashDetector finds commands that are stuck at their cap. It is pure.
@@ -48,51 +52,93 @@ func (d *thrashDetector) isThrashing(m memory, limit int64, now time.Time) bool 
 	}
 	rereads := float64(m.refaults-d.then.refaults) >= thrashingRefaults*elapsed.Seconds()
 	stalls := m.stalled == unmeasured || (m.stalled-d.then.stalled).Seconds() >= thrashingStall*elapsed.Seconds()
-	thrashes := !d.since.IsZero() && rereads && stalls
+	thrashes := !d.since.IsZero() && rereads && stalls && m.ooms == d.then.ooms // the kernel may be killing already
 	d.since, d.then = now, m
 	return thrashes
 }
 
-// endThrashing lowers the cap until the commands fit, or the kernel has killed one of them.
-func (g *Tree) endThrashing(limit int64, m memory, quit <-chan struct{}) {
-	g.log.Warn("the commands thrash at the cap of their memory; making the kernel swap or kill", "cap", sup.Size(limit))
-	commands := &Group{dir: g.capped, fd: -1, log: g.log}
-	kills := commands.count("memory.events", "oom_kill")
-	g.writtenCap = 0
-	defer g.setCap(limit)
+// endThrashing makes the kernel swap, or else kills the largest process. It reports whether it has killed.
+// limit is the regular cap.
+func (g *Tree) endThrashing(limit int64, m memory, quit <-chan struct{}) bool {
+	g.log.Warn("the commands thrash at the cap of their memory; making the kernel swap", "cap", sup.Size(limit))
+	proc := os.DirFS("/proc")
+	first, found := largestProcess(proc, g.capped, limit)
+	// One attempt proves little: a signal ends it early, a disk can be slow, and a larger process may be exiting.
+	for range 2 {
+		after, err := g.reclaim(m.held-capStep, quit)
+		if err != nil {
+			g.log.Warn("cannot make the kernel swap", "error", err)
+			return false
+		}
+		if !isStuck(m, after) {
+			return false
+		}
+		select {
+		case <-quit:
+			return false
+		case <-time.After(reclaimPause):
+		}
+	}
+	v, _ := largestProcess(proc, g.capped, limit)
+	after, err := readMemory(os.DirFS("/"), g.capped)
+	if !found || v.pid != first.pid || err != nil || !isStuck(m, after) {
+		return false
+	}
 
-	thread, done := make(chan int), make(chan struct{})
+	g.log.Warn("the commands cannot swap; killing the largest process", "pid", v.pid, "size", sup.Size(v.size))
+	g.setCap(limit + headroom) // otherwise the kernel can kill another process while this one exits
+	previous := g.killedAt.Swap(new(time.Now()))
+	if err := v.kill(); err != nil {
+		g.killedAt.Store(previous)
+		g.log.Warn("cannot kill the largest process", "pid", v.pid, "error", err)
+		return false
+	}
+	return true
+}
+
+// isStuck reports whether the commands have freed no memory between two readings, and have not begun to.
+func isStuck(before, after memory) bool {
+	return before.held-after.held < capStep/2 && after.swapped-before.swapped < capStep/2 && after.ooms == before.ooms
+}
+
+// HasJustKilled reports whether the node has recently killed a process because the commands thrashed.
+func (g *Tree) HasJustKilled() bool {
+	at := g.killedAt.Load()
+	return at != nil && time.Since(*at) < killExplainsFor
+}
+
+// reclaim makes the kernel evict and swap until the commands fit into a size, and then measures them.
+// It uses memory.high, which kills nothing.
+func (g *Tree) reclaim(bytes int64, quit <-chan struct{}) (memory, error) {
+	defer write(g.capped, "memory.high", "max")
+	thread, done := make(chan int), make(chan error)
 	go func() {
-		defer close(done)
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		thread <- unix.Gettid()
-		if err := forceCap(g.capped, m.held-capStep); err != nil {
-			g.log.Debug("cannot lower the cap of the commands' memory", "error", err)
-		}
+		done <- setHigh(g.capped, bytes)
 	}()
-	writer, deadline := <-thread, time.Now().Add(maxLowered)
-	check := time.NewTicker(killPoll)
-	defer check.Stop()
+	writer, interrupt := <-thread, time.After(reclaimWithin)
 	for {
 		select {
-		case <-done:
-			return
+		case err := <-done:
+			if err != nil {
+				return memory{}, err
+			}
+			return readMemory(os.DirFS("/"), g.capped)
 		case <-quit:
-			quit, deadline = nil, time.Now()
-		case <-check.C:
+			quit = nil
+		case <-interrupt:
 		}
-		if commands.count("memory.events", "oom_kill") > kills || time.Now().After(deadline) {
-			g.setCap(limit + headroom)                          // the victim can be slow to exit
-			_ = unix.Tgkill(unix.Getpid(), writer, unix.SIGURG) // Go ignores a spurious one
-		}
+		_ = unix.Tgkill(unix.Getpid(), writer, unix.SIGURG) // Go ignores a spurious one
+		interrupt = time.After(maxPoll)
 	}
 }
 
-// forceCap sets memory.max, and makes the kernel reclaim and kill until the cgroup fits or the thread gets a signal.
-// Recent kernels skip that if the file has O_NONBLOCK, which package os sets.
-func forceCap(dir string, bytes int64) error {
-	fd, err := unix.Open(filepath.Join(dir, "memory.max"), unix.O_WRONLY|unix.O_CLOEXEC, 0)
+// setHigh sets memory.high, and makes the kernel reclaim until the cgroup fits, nothing is left to reclaim, or the
+// thread gets a signal. Recent kernels skip that if the file has O_NONBLOCK, which package os sets.
+func setHigh(dir string, bytes int64) error {
+	fd, err := unix.Open(filepath.Join(dir, "memory.high"), unix.O_WRONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return err
 	}

@@ -53,7 +53,8 @@ type Tree struct {
 
 	hasMemoryLimits atomic.Bool // a command had one, and so could not swap
 	reserveWarning  atomic.Pointer[string]
-	mu              sync.Mutex // guards shared
+	killedAt        atomic.Pointer[time.Time] // when endThrashing last killed
+	mu              sync.Mutex                // guards shared
 	shared          *Group
 }
 
