@@ -41,14 +41,3 @@ const (
 	endedThrashing = "possibly killed by the node because the host ran out of memory for commands; the node" + picksLargest
 	picksLargest   = " picks the largest, so if another command has grown, set limits.memory for that one; if none has, lower exec.memory_reserve"
 )
-
-// explainKill returns the exit detail of an unexpected SIGKILL, or "". priorOOMKills is the count before the start.
-func (r *Runner) explainKill(priorOOMKills uint64) string {
-	switch {
-	case r.cgroups.HasJustKilled():
-		return endedThrashing
-	case r.oomCounter.kills(uncached) > priorOOMKills:
-		return outOfMemory
-	}
-	return ""
-}

@@ -45,6 +45,17 @@ func (r *Runner) cleanUp(t *task, status syscall.WaitStatus, fenced bool) {
 	})
 }
 
+// explainKill returns the exit detail of an unexpected SIGKILL, or "". priorOOMKills is the count before the start.
+func (r *Runner) explainKill(priorOOMKills uint64) string {
+	switch {
+	case r.cgroups.HasJustKilled():
+		return endedThrashing
+	case r.oomCounter.kills(uncached) > priorOOMKills:
+		return outOfMemory
+	}
+	return ""
+}
+
 // reportExit finishes a task whose processes are gone. An exit before readiness is a failed start, unless
 // it is normal and the child is not permanent.
 func (r *Runner) reportExit(t *task, status syscall.WaitStatus, fenced bool) {
