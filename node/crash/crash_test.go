@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
+	"runtime/pprof"
 	"strings"
 	"syscall"
 	"testing"
@@ -82,7 +83,9 @@ func TestMain(m *testing.M) {
 // end runs an actor that crashes the process.
 func end(init, handler func()) {
 	hit := actor.DefineCast[int]("hit")
+	began := make(chan struct{})
 	b := actor.New("bomb", func(*actor.Context, struct{}) (int, error) {
+		close(began)
 		if init != nil {
 			init()
 		}
@@ -96,10 +99,18 @@ func end(init, handler func()) {
 	if err := s.Spawn(actorhost.Spec{Key: actor.Key{Supervisor: string(w1.Supervisor), Child: string(w1.Child)}, Incarnation: actor.Incarnation(token), Behavior: "bomb"}); err != nil {
 		panic(err)
 	}
-	for handler != nil && hit.Cast(context.Background(), s.Ref("pool/db", "w1"), 1) != nil {
+	<-began
+	// The goroutine of the init has the child's labels, and would also handle a message that arrives before it ends.
+	for handler != nil && (childHasGoroutine() || hit.Cast(context.Background(), s.Ref("pool/db", "w1"), 1) != nil) {
 		runtime.Gosched()
 	}
 	select {}
+}
+
+func childHasGoroutine() bool {
+	var profile strings.Builder
+	_ = pprof.Lookup("goroutine").WriteTo(&profile, 1)
+	return strings.Contains(profile.String(), actor.LabelChild)
 }
 
 func TestCrashAttribution(t *testing.T) {
