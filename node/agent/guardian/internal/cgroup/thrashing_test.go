@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 	"testing/fstest"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/supnode/supnode/test/expect"
@@ -95,6 +96,43 @@ func TestThrashingCostsOnlyTheLargestProcess(t *testing.T) {
 				t.Errorf("processes %s were killed, want %s", got, c.want)
 			}
 		})
+	}
+}
+
+func TestCommandWithALimitIsKilledThroughItsCgroup(t *testing.T) {
+	r := newThrashingRig(t)
+	r.start("7-2", 0)
+	r.set("7-2/memory.oom.group", "1")
+	r.set("7-2/cgroup.kill", "")
+	if !r.tree.endThrashing(thrashingCap, memory{held: thrashingCap}, r.quit) {
+		t.Error("endThrashing reports no kill")
+	}
+	if got, _ := readNumber(os.DirFS(r.tree.capped), "7-2/cgroup.kill"); got != 1 {
+		t.Errorf("cgroup.kill is %d, want 1", got)
+	}
+}
+
+func TestKillByTheKernelRestartsTheWaitForThrashing(t *testing.T) {
+	var d thrashDetector
+	m, now := memory{held: thrashingCap, stalled: unmeasured}, time.Unix(1e9, 0)
+	for i, step := range []struct {
+		ooms     int64
+		thrashes bool
+	}{{0, false}, {1, false}, {1, true}} {
+		m.ooms, m.refaults, now = step.ooms, m.refaults+1e6, now.Add(thrashingFor)
+		if got := d.isThrashing(m, thrashingCap, now); got != step.thrashes {
+			t.Errorf("reading %d: got %t", i, got)
+		}
+	}
+}
+
+// A restart in place can interrupt reclaim. A memory.high that stayed would throttle the commands forever.
+func TestNewGuardianResetsMemoryHigh(t *testing.T) {
+	r := newThrashingRig(t)
+	r.set(commandsDir+"/memory.high", "1")
+	(&Tree{dir: r.tree.capped}).SetReserve(48 * mib)
+	if got, _ := os.ReadFile(filepath.Join(r.tree.capped, commandsDir, "memory.high")); string(got) != "max" {
+		t.Errorf("memory.high is %s, want max", got)
 	}
 }
 
