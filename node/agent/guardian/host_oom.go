@@ -37,7 +37,7 @@ func (c *oomCounter) kills(maxAge time.Duration) uint64 {
 
 // These are the exit details of a SIGKILL that coincided with a kill for lack of memory.
 const (
-	outOfMemory    = "possibly killed by the kernel because the host ran out of memory for commands; the kernel" + picksLargest
-	endedThrashing = "possibly killed by the node because the host ran out of memory for commands; the node" + picksLargest
-	picksLargest   = " picks the largest, so if another command has grown, set limits.memory for that one; if none has, lower exec.memory_reserve"
+	outOfMemory  = "possibly killed by the kernel because the host ran out of memory for commands; the kernel" + picksLargest
+	killedByNode = "possibly killed by the node because the host ran out of memory for commands; the node" + picksLargest
+	picksLargest = " picks the largest, so if another command has grown, set limits.memory for that one; if none has, lower exec.memory_reserve"
 )

@@ -49,7 +49,7 @@ func (r *Runner) cleanUp(t *task, status syscall.WaitStatus, fenced bool) {
 func (r *Runner) explainKill(priorOOMKills uint64) string {
 	switch {
 	case r.cgroups.HasJustKilled():
-		return endedThrashing
+		return killedByNode
 	case r.oomCounter.kills(uncached) > priorOOMKills:
 		return outOfMemory
 	}
