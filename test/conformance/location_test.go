@@ -182,12 +182,23 @@ func checkErrors(t *testing.T, p *pair) {
 	is(t, errOf(add.Call(p.ctx, missing, 1)), actor.ErrGone)
 	is(t, record.Cast(p.ctx, missing, 1), actor.ErrGone)
 
-	brief, cancel := context.WithTimeout(p.ctx, 20*time.Millisecond)
-	defer cancel()
-	is(t, errOf(ignore.Call(brief, p.target, none{})), actor.ErrTimeout)
+	is(t, p.callUnanswered(), actor.ErrTimeout)
 
 	must(relay.Call(p.ctx, p.monitor, []actor.Ref{p.target, p.watcher}))(t)
 	is(t, errOf(relay.Call(p.ctx, p.monitor, []actor.Ref{p.target, p.watcher, p.monitor})), actor.ErrDeadlock)
+}
+
+// callUnanswered returns the error of a call that gets no reply. On a busy machine, a short deadline can pass before
+// a client has sent the message. The client then says so, and the call is repeated with more time.
+func (p *pair) callUnanswered() error {
+	for limit := 20 * time.Millisecond; ; limit *= 2 {
+		brief, cancel := context.WithTimeout(p.ctx, limit)
+		_, err := ignore.Call(brief, p.target, none{})
+		cancel()
+		if err == nil || !strings.HasPrefix(err.Error(), "the message was not sent") || p.ctx.Err() != nil {
+			return err
+		}
+	}
 }
 
 // checkTemporaryChildren covers children whose record disappears when they exit.
