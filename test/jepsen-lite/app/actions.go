@@ -177,10 +177,10 @@ func (w *world) loseHost(h *host, hold time.Duration) error {
 	w.sleep(hold)
 	h.retired.Store(true)
 	defer h.retired.Store(false)
+	if err := w.insist("supnode nodes release %s", h.name); err != nil {
+		return err
+	}
 	if hadDatabase {
-		if err := w.insist("supnode nodes release %s", h.name); err != nil {
-			return err
-		}
 		if err := w.restore(w.hosts[(slices.Index(w.hosts, h)+1)%len(w.hosts)]); err != nil {
 			return err
 		}
