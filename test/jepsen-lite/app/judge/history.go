@@ -98,8 +98,8 @@ type Status struct {
 // A Problem is a line of supnode status.
 type Problem struct{ Kind, Severity, Node, Detail string }
 
-// current is false for a notice that stays for ten minutes after its cause has ended.
-func (p Problem) current() bool { return p.Kind != "proxy_failed" }
+// current is false for a notice that stays longer than ClearBound after its cause has ended.
+func (p Problem) current() bool { return p.Kind != "proxy_failed" && p.Kind != "lease_lapses" }
 
 // A Census names the host of each PostgreSQL server in the process lists.
 type Census struct {

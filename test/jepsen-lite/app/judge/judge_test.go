@@ -133,6 +133,7 @@ func TestCheck(t *testing.T) {
 		{"request that hangs", "recovery", []change{event(Recovery, 100, 400), func(h *History) { h.Requests[300].End = 0 }}},
 		{"problem that stays", "recovery", []change{event(Recovery, 100, 470), problem("volume", 100, 600)}},
 		{"notice that stays", "", []change{event(Recovery, 100, 470), problem("proxy_failed", 100, 600)}},
+		{"lapses that stay", "", []change{event(Recovery, 100, 470), problem("lease_lapses", 100, 600)}},
 	} {
 		h := quietHistory()
 		for _, apply := range c.changes {
