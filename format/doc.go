@@ -19,4 +19,4 @@
 package format
 
 // Version is the latest format that this program reads and writes. The first release used 1.
-const Version = 10
+const Version = 11

@@ -23,7 +23,7 @@ type Release struct {
 // Releases lists the versions that a cluster must be able to upgrade from, oldest first.
 var Releases = []Release{
 	{"25dfaaa", 1}, {"bfb5032", 2}, {"82fc3d2", 3}, {"f01589df", 4}, {"8828d402", 5}, {"b492c68d", 6}, {"bef91411", 7},
-	{"91a0e387", 8}, {"8812b010", 9}, {"9d4ec0b4", 10},
+	{"91a0e387", 8}, {"8812b010", 9}, {"9d4ec0b4", 10}, {"de3abf0d", 10},
 }
 
 // ErrNoHistory is returned when a release's commit is not in the repository.
