@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -29,6 +30,7 @@ type deposit struct {
 	From, To string
 	Acked    bool
 	Refused  bool // the caller was told that it had no effect
+	Retried  bool // by the audit
 }
 
 type account struct{ Saved, Credited, Rung []int }
@@ -95,24 +97,20 @@ func (b *bank) deposit(ctx context.Context, p *process) error {
 	b.deposits = append(b.deposits, d)
 	b.mu.Unlock()
 
-	keyed := d.ID%2 == 0
-	send := func(ctx context.Context, p *process) error {
-		if keyed {
-			ctx = WithIdempotencyKey(ctx, fmt.Sprint("deposit", d.ID))
-		}
-		reply, err := depositCall.Call(ctx, accountRef(p.node.Load(), d.From), d)
-		if err == nil && reply != d.ID {
-			b.fail("deposit %d got the reply %d", d.ID, reply)
-		}
-		return err
-	}
-	err := send(ctx, p)
+	keyed := d.hasKey()
+	send := func(ctx context.Context, p *process) error { return b.send(ctx, p.node.Load(), d) }
+	first, cancel := context.WithTimeout(ctx, b.patience(d))
+	defer cancel()
+	err := send(first, p)
 	unanswered, ok := errors.AsType[*actor.NoAnswerError](err)
 	b.mu.Lock()
 	if p.alive.Err() == nil {
 		b.deposits[d.ID].Acked, b.deposits[d.ID].Refused = err == nil, ok && !unanswered.Begun && !keyed
 	}
 	b.mu.Unlock()
+	if keyed && wasUnsent(err) {
+		b.note("%s", keyedCallUnsent)
+	}
 	if keyed && b.stays(p) && err == nil {
 		err = send(ctx, p) // gets the stored reply
 	}
@@ -128,6 +126,47 @@ func (b *bank) deposit(ctx context.Context, p *process) error {
 		}
 	}
 	return fmt.Errorf("%+v lacks its credit or its alarm", d)
+}
+
+func (d deposit) hasKey() bool { return d.ID%2 == 0 }
+
+// patience returns the timeout of a deposit's first attempt. A short one ends while the call waits for a dial, or
+// for a reply, and only in the first case may a retry send it again.
+func (b *bank) patience(d deposit) time.Duration {
+	if d.hasKey() && !b.faultless.Load() && b.chance(0.5) {
+		return b.upTo(b.ttl / 2)
+	}
+	return requestTimeout
+}
+
+func (b *bank) send(ctx context.Context, n *Node, d deposit) error {
+	if d.hasKey() {
+		ctx = WithIdempotencyKey(ctx, fmt.Sprint("deposit", d.ID))
+	}
+	reply, err := depositCall.Call(ctx, accountRef(n, d.From), deposit{ID: d.ID, From: d.From, To: d.To})
+	if err == nil && reply != d.ID {
+		b.fail("deposit %d got the reply %d", d.ID, reply)
+	}
+	return err
+}
+
+// wasUnsent reports whether a call ended in the queue of its node. Only the text of the error shows that.
+func wasUnsent(err error) bool { return err != nil && strings.Contains(err.Error(), "not sent") }
+
+// retryFailed repeats each failed deposit that has a key. None may then take effect twice, and none may be left with
+// the stored error of an attempt that was never sent.
+func (b *bank) retryFailed(ctx context.Context, n *Node) error {
+	for i, d := range b.deposits {
+		if !d.hasKey() || d.Acked || d.Retried {
+			continue
+		}
+		err := b.send(ctx, n, d)
+		if wasUnsent(err) || ctx.Err() != nil {
+			return fmt.Errorf("the retry of %+v failed: %w", d, err)
+		}
+		b.deposits[i].Acked, b.deposits[i].Retried = err == nil, true
+	}
+	return nil
 }
 
 // effects counts how often a deposit was saved, credited and rung.
@@ -160,6 +199,9 @@ func effectsOf(d deposit, read map[string]account) effects {
 // audit reads each account once. On slow disks, the others passivate while one starts, so two calls for each
 // deposit could outlast the deadline.
 func (b *bank) audit(ctx context.Context, n *Node) error {
+	if err := b.retryFailed(ctx, n); err != nil {
+		return err
+	}
 	read, err := readAccounts(ctx, n, "a", "b", "c", "d")
 	if err != nil {
 		return err

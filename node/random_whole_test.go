@@ -67,6 +67,7 @@ type outcome string
 const (
 	redelivered        outcome = "a durable message is redelivered"
 	keyedCallRetried   outcome = "a call succeeds when it is retried with its key"
+	keyedCallUnsent    outcome = "a call with a key ends before it is sent"
 	electionDuringJoin outcome = "the leader has changed during a join"
 	serverReplaced     outcome = "a wiped server is replaced"
 	removedWhileDown   outcome = "a server is removed while it is down"
@@ -81,7 +82,7 @@ const (
 
 var outcomes = []outcome{
 	redelivered, keyedCallRetried, electionDuringJoin, serverReplaced, removedWhileDown, rolledBack, applyReverted, drainFinished, servedWithoutOne,
-	jobOutlastedStop, manySubscribers,
+	jobOutlastedStop, manySubscribers, keyedCallUnsent,
 	"Installed remote snapshot", "promoting server to voter", "continuing as an agent", "lease lapsed",
 	allKilled, "starting election for leadership transfer", "another server has a higher term", "using a relay",
 }

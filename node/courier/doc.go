@@ -10,7 +10,8 @@
 // # Guarantees
 //
 //   - A call is resent only if it never left this node or the peer reports that no handler saw it.
-//     If the stream breaks after it was sent, its outcome is unknown (S41).
+//     If the stream breaks after it was sent, its outcome is unknown (S41). A call whose caller gives up
+//     before it has left this node is never sent.
 //   - A call waits, until its deadline, for the child to run on any node (S40).
 //   - Messages from one goroutine to one incarnation stay in order (S42). There is one stream per
 //     peer, and the receiver finishes an old stream before it reads a new one.

@@ -1,6 +1,7 @@
 package courier
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -55,16 +56,17 @@ type peerConn struct {
 	lastN    uint64
 	era      int // incremented by forget
 
-	calls    map[uint64]*pendingCall
-	sweeps   bool   // sweep is active
-	last     uint64 // id of the newest call
-	sent     uint64 // id of the newest call that may have left this node
-	conn     stream
-	reserves bool      // the peer supports reservations
-	traces   bool      // the peer supports frameTrace
-	stalled  bool      // a reservation timed out; casts do not wait until the peer responds
-	failed   time.Time // time of the last failed dial
-	why      error
+	calls     map[uint64]*pendingCall
+	sweeps    bool   // sweep is active
+	last      uint64 // id of the newest call
+	sent      uint64 // id of the newest call that may have left this node
+	withdrawn bool   // out contains a call that was forgotten before it was sent
+	conn      stream
+	reserves  bool      // the peer supports reservations
+	traces    bool      // the peer supports frameTrace
+	stalled   bool      // a reservation timed out; casts do not wait until the peer responds
+	failed    time.Time // time of the last failed dial
+	why       error
 }
 
 // load measures a batch of frames.
@@ -187,16 +189,13 @@ func (l *peerConn) call(ctx context.Context, r *route, m *message) (answer, erro
 	case <-w.done:
 		return w.answer, w.err
 	case <-ctx.Done():
-		waits, why := l.abandon(id)
+		waits, unsent := l.abandon(id)
 		if !waits { // it completed concurrently
 			<-w.done
 			return w.answer, w.err
 		}
 		m.wait = nil // may still be referenced; do not recycle
-		if why != nil {
-			return answer{}, timeoutError(ctx, why)
-		}
-		return answer{}, ctx.Err()
+		return answer{}, cmp.Or(unsent, ctx.Err())
 	}
 }
 

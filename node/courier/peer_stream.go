@@ -141,6 +141,9 @@ func (l *peerConn) take() (out []byte) {
 	if l.writing || len(l.out) == 0 {
 		return nil
 	}
+	if l.withdrawn {
+		l.dropWithdrawn()
+	}
 	l.writing = true
 	binary.BigEndian.PutUint32(l.out[ageAt:], uint32(min(time.Since(l.began)/time.Microsecond, 1<<32-1)))
 	out, l.out, l.spare = l.out, l.spare, nil

@@ -2,12 +2,14 @@ package courier
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"sync"
 	"time"
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/internal/poll"
+	"github.com/supnode/supnode/rpc"
 )
 
 // pendingCall is an outstanding call. The goroutine that removes it from peerConn.calls completes
@@ -75,11 +77,8 @@ func (l *peerConn) sweep() {
 		now := time.Now()
 		for id, w := range l.calls {
 			if !w.deadline.IsZero() && now.After(w.deadline) {
-				err := actor.ErrTimeout
-				if why := l.forgetCall(id); why != nil {
-					err = fmt.Errorf("%w: %w", err, why)
-				}
-				w.fail(err)
+				unsent := l.forgetCall(id)
+				w.fail(cmp.Or(unsent, actor.ErrTimeout))
 			}
 		}
 		more := len(l.calls) > 0
@@ -91,26 +90,52 @@ func (l *peerConn) sweep() {
 	}
 }
 
-// abandon cancels a call. waits reports whether it was still outstanding.
-func (l *peerConn) abandon(id uint64) (waits bool, why error) {
+// abandon cancels a call. waits reports whether it was still outstanding, and unsent is the result of forgetCall.
+func (l *peerConn) abandon(id uint64) (waits bool, unsent error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	_, waits = l.calls[id]
-	return waits, l.forgetCall(id)
+	if _, waits = l.calls[id]; !waits {
+		return false, nil
+	}
+	return true, l.forgetCall(id)
 }
 
-// forgetCall removes a call and notifies the peer. For an unsent call it returns the last dial
-// error. mu is held.
-func (l *peerConn) forgetCall(id uint64) (why error) {
-	if _, waits := l.calls[id]; !waits {
+// forgetCall removes an outstanding call. If the call may have left this node, it notifies the peer and returns
+// nil. Otherwise the call will never be written, and the result wraps errUnsent. mu is held.
+func (l *peerConn) forgetCall(id uint64) (unsent error) {
+	delete(l.calls, id)
+	if id <= l.sent {
+		l.queueFrame(frameCancel, id)
 		return nil
 	}
-	delete(l.calls, id)
-	if l.runs {
-		l.queueFrame(frameCancel, id)
+	l.withdrawn = true
+	if l.why != nil {
+		return fmt.Errorf("%w: %w", errUnsent, l.why)
 	}
-	if id > l.sent {
-		return l.why
+	return errUnsent
+}
+
+// dropWithdrawn removes the frames of forgotten calls from the queue. Neither a deadline nor frameCancel could
+// replace that, because a peer may begin a call before it looks at them. mu is held.
+func (l *peerConn) dropWithdrawn() {
+	l.withdrawn = false
+	var kept []byte
+	traceSize := 0 // of the previous frame if it is a frameTrace, which belongs to the current one
+	for frames := l.out; len(frames) > 0; {
+		body, rest := rpc.CutParcel(frames)
+		whole := frames[:len(frames)-len(rest)]
+		frames = rest
+		p := frame{b: body}
+		kind := p.byte()
+		if kind == frameCall && l.calls[p.uint()] == nil {
+			kept = kept[:len(kept)-traceSize]
+		} else {
+			kept = append(kept, whole...)
+		}
+		traceSize = 0
+		if kind == frameTrace {
+			traceSize = len(whole)
+		}
 	}
-	return nil
+	l.out = kept
 }

@@ -42,6 +42,8 @@ func (m *message) release() {
 	}
 }
 
+func (m *message) isOverdue() bool { return !m.deadline.IsZero() && time.Now().After(m.deadline) }
+
 // write encodes the value in the protocol of the peer.
 func (m *message) write(l *peerConn) (err error) {
 	if m.buffer != nil {
@@ -238,11 +240,11 @@ func (c *Courier) deliver(ctx context.Context, m *message) (a answer, err error)
 		a, err = r.peerConn.call(ctx, r, m)
 		m.sent = !errors.Is(err, errUnsent)
 		switch {
-		case errors.Is(err, errUnsent):
-			if !poll.Sleep(ctx, retryEvery) {
+		case !m.sent:
+			if !m.isOverdue() && !poll.Sleep(ctx, retryEvery) {
 				return a, timeoutError(ctx, err)
 			}
-			if !m.deadline.IsZero() && time.Now().After(m.deadline) {
+			if m.isOverdue() {
 				return a, fmt.Errorf("%w: %w", actor.ErrTimeout, err)
 			}
 		case err != nil:

@@ -17,6 +17,9 @@ var searchedFaults = []fault{
 	{"follow_misses_removal", "node/api_events.go",
 		" || n.currentServer() != s {", " {",
 		"TestFollowContinuesOnRemovedServer"},
+	{"sent_call_frees_its_key", "node/courier/pending_call.go",
+		"if id <= l.sent {", "if id < l.sent {",
+		"TestRule_S41_CallThatEndsInTheQueueIsNeverWritten"},
 }
 
 func TestSearchFindsUndoneFixes(t *testing.T) {
