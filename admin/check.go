@@ -129,6 +129,8 @@ func remove(body any, location string) {
 
 // wrong returns the first maxFieldErrors schema violations.
 func (to route) wrong(body any) []error {
+	unmark := markCasedKeys(body)
+	defer unmark()
 	found := &huma.ValidateResult{}
 	func() {
 		defer func() {
@@ -140,7 +142,13 @@ func (to route) wrong(body any) []error {
 		at.Push("body")
 		huma.Validate(limitedRegistry{to.schemas, found}, to.schema, at, huma.ModeWriteToServer, body, found)
 	}()
-	return found.Errors[:min(len(found.Errors), maxFieldErrors)]
+	errs := found.Errors[:min(len(found.Errors), maxFieldErrors)]
+	for _, err := range errs {
+		if d, ok := err.(*huma.ErrorDetail); ok {
+			d.Location = strings.ReplaceAll(d.Location, caseMark, "")
+		}
+	}
+	return errs
 }
 
 // limitedRegistry aborts a validation by panicking after maxFieldErrors errors. huma has no limit of its own,

@@ -21,7 +21,7 @@ import (
 const ours = "supnode"
 
 // huma creates errors through a process-wide hook. Convert them to problems for this package's
-// operations only. Field names are case-sensitive, as in the state.
+// operations only.
 func init() {
 	others := huma.NewErrorWithContext
 	huma.NewErrorWithContext = func(ctx huma.Context, status int, msg string, errs ...error) huma.StatusError {
@@ -30,7 +30,6 @@ func init() {
 		}
 		return problem{fromHuma(status, msg, errs)}
 	}
-	huma.ValidateStrictCasing = true
 }
 
 func fromHuma(status int, msg string, errs []error) *sup.Problem {

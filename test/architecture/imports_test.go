@@ -80,7 +80,7 @@ var only = map[string][]string{
 	"github.com/hashicorp/raft":         {"fsm/raft.go", "node", "bench", "test"},
 	"github.com/hashicorp/raft-boltdb/": {"node/store", "bench"},
 	"go.etcd.io/bbolt":                  {"node/store", "node/identity", "bench"},
-	"github.com/danielgtaylor/huma/":    {"admin"},
+	"github.com/danielgtaylor/huma/":    {"admin", "test/program/globals"},
 	"github.com/spf13/cobra":            {"cli", "test", "bench", "packaging"},
 	"go.yaml.in/yaml/v4":                {"cli/internal/compose", "internal/yamlfile", "test/jepsen-lite/cluster"},
 	"github.com/netresearch/go-cron":    {"internal/calendar"},
