@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/supnode/supnode/internal/calendar"
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -52,7 +53,7 @@ type ScheduleGap struct {
 
 // The causes of a gap.
 const (
-	gapCreated  = "the schedule was being created"
+	gapCreated  = calendar.BeingCreated
 	gapChanged  = "the schedule was being changed"
 	gapPaused   = "the schedule was paused"
 	gapStopped  = "the supervisor was stopped"

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/calendar"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -13,6 +14,9 @@ const (
 	waitingRunDelay = 5 * time.Second
 	// waitingRunInterval is the least time between two such lines about one child.
 	waitingRunInterval = 10 * time.Minute
+	// longRun is how much older than a skipped time the active run must be for a warning, and the least
+	// distance between the times of two such warnings.
+	longRun = time.Hour
 )
 
 // runLog logs the scheduled runs that do not succeed. Every server does so, because the node that had a run may be
@@ -22,10 +26,16 @@ type runLog struct {
 	check    <-chan time.Time      // fires when checkWaiting is due; nil while there is nothing to check
 	dueAt    map[sup.Key]time.Time // when to check that the run of a child has found a node
 	loggedAt map[sup.Key]time.Time // within waitingRunInterval
+	lastSkip map[sup.Key]time.Time // the last skipped time that was logged during the active run
 }
 
 func newRunLog(s *server) *runLog {
-	return &runLog{server: s, dueAt: map[sup.Key]time.Time{}, loggedAt: map[sup.Key]time.Time{}}
+	return &runLog{
+		server:   s,
+		dueAt:    map[sup.Key]time.Time{},
+		loggedAt: map[sup.Key]time.Time{},
+		lastSkip: map[sup.Key]time.Time{},
+	}
 }
 
 func (l *runLog) observe(e sup.Event) {
@@ -33,11 +43,22 @@ func (l *runLog) observe(e sup.Event) {
 		return
 	}
 	k := sup.Key{Supervisor: e.Supervisor, Child: e.Child}
-	switch status := sup.RunStatus(e.Reason); status {
+	status := sup.RunStatus(e.Reason)
+	if e.Type == sup.EventRunFinished {
+		delete(l.lastSkip, k)
+	}
+	if status == sup.RunSkipped && e.ScheduledAt != nil {
+		l.logSkipBehindLongRun(k, *e.ScheduledAt)
+	}
+	switch status {
 	case sup.RunSucceeded, sup.RunCancelled:
 	case sup.RunFailed, sup.RunTimedOut, sup.RunLost, sup.RunMissed:
+		reason := l.causeOf(k, e)
+		if reason == calendar.BeingCreated { // the time passed before the schedule existed for its user
+			return
+		}
 		args := []any{"child", k.String(), "status", status, "scheduled_at", e.ScheduledAt}
-		if reason := l.causeOf(k, e); reason != "" {
+		if reason != "" {
 			args = append(args, "reason", reason)
 		}
 		l.server.node.log.Warn("scheduled run did not succeed", args...)
@@ -49,6 +70,24 @@ func (l *runLog) observe(e sup.Event) {
 			l.check = time.After(waitingRunDelay)
 		}
 	}
+}
+
+// logSkipBehindLongRun warns of a skipped time if the active run may be hanging. Without a timeout, such a run
+// makes every later time be skipped.
+func (l *runLog) logSkipBehindLongRun(k sup.Key, skipped time.Time) {
+	var active time.Time
+	l.server.replica.FSM.View(func(s *fsm.State) {
+		if c := s.Child(k); c != nil && c.Schedule != nil && c.Schedule.Run != nil {
+			active = time.UnixMilli(c.Schedule.Run.ScheduledAt).UTC()
+		}
+	})
+	if active.IsZero() || skipped.Sub(active) <= longRun || skipped.Sub(l.lastSkip[k]) < longRun {
+		return
+	}
+	l.lastSkip[k] = skipped
+	l.server.node.log.Warn("scheduled run was skipped while an earlier run is still active; "+
+		"if that run hangs, stop the child and give its schedule a timeout",
+		"child", k.String(), "scheduled_at", skipped, "active_run_scheduled_at", active)
 }
 
 // causeOf returns why the run of an event did not succeed, or "" if that is not on record.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/expect"
@@ -59,6 +60,59 @@ func TestLogShowsEveryRunThatDoesNotSucceed(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestLogShowsTimesSkippedBehindALongRun(t *testing.T) {
+	const warning = "skipped while an earlier run is still active"
+	for name, c := range map[string]struct {
+		overlap supervisor.OverlapPolicy
+		runTime time.Duration
+		want    int
+	}{
+		"a hung run skips times":       {supervisor.OverlapSkip, 1000 * time.Hour, 2}, // at 01:40 and 02:40
+		"a hung run drops times":       {supervisor.OverlapWait, 1000 * time.Hour, 2},
+		"shorter runs also skip times": {supervisor.OverlapSkip, 65 * time.Minute, 0},
+	} {
+		logged := captureLog(t)
+		virtualtime.Test(t, func(t *testing.T) {
+			n, err := node.StartLocal(t.Context(), t.TempDir(), actor.Func("export", func(ctx context.Context, _ struct{}) error {
+				poll.Sleep(ctx, c.runTime)
+				return nil
+			}))
+			expect.NoError(t, err)
+			defer n.Close()
+			job := supervisor.ChildSpec{ID: "a", Behavior: "export", Schedule: &supervisor.Schedule{Cron: "*/20 * * * *", Overlap: c.overlap}}
+			_, err = supervisor.Ensure(t.Context(), n, supervisor.Options{Name: "app", Children: []supervisor.ChildSpec{job}})
+			expect.NoError(t, err)
+			time.Sleep(3*time.Hour + 10*time.Minute)
+			if got := strings.Count(logged(), warning); got != c.want {
+				t.Errorf("%s: the log has %d warnings, want %d:\n%s", name, got, c.want, logged())
+			}
+		})
+	}
+}
+
+func TestCreatingAScheduleLogsNoMissedRun(t *testing.T) {
+	logged := captureLog(t)
+	virtualtime.Test(t, func(t *testing.T) {
+		slow := actor.New("slow", func(*actor.Context, struct{}) (*int, error) {
+			time.Sleep(3 * time.Second) // no run begins until the supervisor has started
+			return new(int), nil
+		})
+		job := actor.Func("job", func(context.Context, struct{}) error { return nil })
+		n, err := node.StartLocal(t.Context(), t.TempDir(), slow, job)
+		expect.NoError(t, err)
+		defer n.Close()
+		_, err = supervisor.Ensure(t.Context(), n, supervisor.Options{Name: "app", Children: []supervisor.ChildSpec{
+			{ID: "job", Behavior: "job", Schedule: &supervisor.Schedule{Every: supervisor.Of(time.Second)}},
+			{ID: "slow", Behavior: "slow"},
+		}})
+		expect.NoError(t, err)
+		time.Sleep(10 * time.Second)
+		if text := logged(); text != "" {
+			t.Errorf("creating a schedule logged:\n%s", text)
+		}
+	})
 }
 
 func TestLocalNodeFollowsALongDeadlineOfLeave(t *testing.T) {

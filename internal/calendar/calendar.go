@@ -18,6 +18,10 @@ import (
 	cron "github.com/netresearch/go-cron"
 )
 
+// BeingCreated is the recorded cause of the times that pass between the creation of a schedule and its first cursor.
+// It is part of the replicated state, so it must not change.
+const BeingCreated = "the schedule was being created"
+
 // Cursor is a position in a calendar. Comparing instants alone would run 02:30 twice in autumn, or
 // 09:00 twice under two leaders with different zone data.
 type Cursor struct {
