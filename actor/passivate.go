@@ -19,8 +19,11 @@ const firstMessageWait = time.Second
 // first message, an incarnation stays for at least a second.
 //
 // The actor is idle while it handles no messages and has no deferred replies, event subscriptions,
-// pending [Context.After] timers or goroutines started with Go. Alarms reactivate it; Every timers and
-// monitors end with the incarnation. The supervisor's strategy must be one_for_one or simple_one_for_one.
+// pending [Context.After] timers or goroutines started with Go. A tick of [Context.Every] is a message,
+// so an interval of d or less prevents passivation. Timers with a longer interval, and monitors, end
+// with the incarnation. Alarms reactivate the actor.
+//
+// The supervisor's strategy must be one_for_one or simple_one_for_one.
 // PassivateAfter has no effect on a scheduled child, whose run ends with [Context.Stop].
 func (c *Context) PassivateAfter(d time.Duration) {
 	cl := c.cell

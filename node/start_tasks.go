@@ -104,7 +104,8 @@ func (n *Node) recordPeers(ctx context.Context) {
 		n.locateFormerServers(ctx)
 		if servers, differ := n.serversDiffer(); differ && fmt.Sprint(servers) != logged {
 			logged = fmt.Sprint(servers)
-			n.log.Warn("cluster.servers in the config file is not up to date; using the cluster's current servers", "file", n.cfg.serverNames(), "now", servers)
+			n.log.Warn("configured servers are not up to date; using the cluster's current servers",
+				"file", n.cfg.serverNames(), "now", servers)
 		}
 	}
 }

@@ -393,7 +393,8 @@ func (d *Driver) logChanges(prev, cur Status) {
 		d.log.Info("leaving the cluster", "children", cur.Children)
 	}
 	if cur.Differs != prev.Differs && cur.Differs != "" {
-		d.log.Warn("config file is not up to date: the cluster settings take precedence; change them with `supnode cluster set`", "settings", cur.Differs)
+		d.log.Warn("configured settings are ignored, because the cluster has stored others; "+
+			"change those with `supnode cluster set`, or with fsm.Set in a Go program", "settings", cur.Differs)
 	}
 	if cur.RefusedSpawns > prev.RefusedSpawns {
 		d.log.Debug("refused spawn orders", "count", cur.RefusedSpawns-prev.RefusedSpawns)
@@ -438,8 +439,8 @@ func (d *Driver) perform(a Action) {
 		d.o.Exit(a.Why)
 	case Left:
 		d.kept = a.Kept
-		if len(a.Kept) > 0 {
-			d.log.Warn("children were stopped in place instead of being moved", "children", a.Kept, "reason", a.Why)
+		if unmoved := d.machine.leave.unexpected(a.Kept); len(unmoved) > 0 {
+			d.log.Warn("children were stopped in place instead of being moved", "children", unmoved, "reason", a.Why)
 		}
 		close(d.left)
 	case RestartProgress:

@@ -258,6 +258,15 @@ func (l *leave) explain() string {
 	return strings.TrimSuffix("killed "+strings.Join(l.killedChildren, ", ")+", which did not stop in time; "+l.reason, "; ")
 }
 
+// unexpected returns those of the children stopped in place that deserve a warning. A member of a per-node set
+// always stops in place, so members are left out unless a child had to be killed.
+func (l *leave) unexpected(inPlace []sup.Key) []sup.Key {
+	if l.killSent || len(l.killedChildren) > 0 {
+		return inPlace
+	}
+	return slices.DeleteFunc(slices.Clone(inPlace), func(k sup.Key) bool { return k.Child.IsMember() })
+}
+
 // finishLeave completes the leave.
 func (m *Machine) finishLeave() {
 	kept := append(m.leave.notMoved, m.sortedKeys()...)

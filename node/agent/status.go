@@ -10,7 +10,7 @@ type Status struct {
 	Deadline Instant      // the end of the lease, or zero without a grant
 	Live     bool         // children may run
 	Leader   sup.NodeName // the connected leader, or empty
-	Differs  string       // how the config file differs from the cluster settings
+	Differs  string       // how the configured settings differ from the cluster settings
 	Waiting  bool         // another instance of the node holds a session that must end first (P5)
 	Leaving  bool
 	Resuming bool // the process has replaced another, and the cluster has yet to confirm that

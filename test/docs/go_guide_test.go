@@ -19,6 +19,26 @@ func TestGoGuideOpensWithTheCounter(t *testing.T) {
 	}
 }
 
+// The tests in that file run the code.
+func TestGoGuideQuotesItsMessageExamples(t *testing.T) {
+	source := read(t, "../../node/internal/clustertest/api_messages_retry_test.go")
+	quoted := 0
+	for _, block := range codeBlock.FindAllStringSubmatch(read(t, "../../docs/guides/go-api.md"), -1) {
+		if !regexp.MustCompile(`Payment|gateway`).MatchString(block[2]) {
+			continue
+		}
+		quoted++
+		for line := range strings.Lines(block[2]) {
+			if !strings.Contains(source, strings.TrimSpace(line)) {
+				t.Errorf("the test lacks this line of the guide: %s", line)
+			}
+		}
+	}
+	if quoted != 4 {
+		t.Errorf("found %d examples of retries and sockets in the guide, want 4", quoted)
+	}
+}
+
 // The tests of examples/jobs run the code.
 func TestFunctionsGuideQuotesItsExample(t *testing.T) {
 	unindented := strings.NewReplacer("\t", "").Replace

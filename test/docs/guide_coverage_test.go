@@ -95,7 +95,9 @@ var otherExamples = map[string]map[string]string{
 		"VirtualTime":  "TestFunctionsGuideQuotesItsExample",
 	},
 	"go-api.md": {"func main()": "TestGoGuideOpensWithTheCounter", "WARN Ensure": "TestEnsureWarnsOnceOfIgnoredOptions",
-		"var slots": "the goal goroutines of the benchmark measures this bound", "fsm.Set": "TestGuideRaisesTheLeaseOfALocalNode"},
+		"var slots": "the goal goroutines of the benchmark measures this bound", "fsm.Set": "TestGuideRaisesTheLeaseOfALocalNode",
+		"OnCall(account": "TestGuideRetriesAfterAnUnknownOutcome", "payUntilAnswered": "TestGuideRetriesAfterAnUnknownOutcome",
+		"OnCast(gateway": "TestGuideReachesTheProcessThatHoldsASocket", "PerNode": "TestGuideReachesTheProcessThatHoldsASocket"},
 	"kubernetes.md": {
 		"docker build":    "needs a registry; TestStatefulSet builds the same program",
 		"tls init":        "TestStatefulSet",

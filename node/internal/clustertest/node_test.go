@@ -461,7 +461,7 @@ func TestDifferentServerListWarns(t *testing.T) {
 		c.configs["n1"] = fewer
 		c.start("n1")
 		c.ready()
-		await.True(t, "the warning is logged", func() bool { return log.say("cluster.servers in the config file", "n3") })
+		await.True(t, "the warning is logged", func() bool { return log.say("configured servers are not up to date", "n3") })
 		c.stop("n2")
 		if leader := c.leader(); leader == "n2" {
 			t.Error("n1 and n3 make no progress")

@@ -27,7 +27,7 @@ func TestLeaseReductionLimit(t *testing.T) {
 				cfg.LeaseTTL, cfg.Logger = 4*time.Second, hclog.New(&hclog.LoggerOptions{Output: log})
 			}
 		}))
-		c.Wait("a1 says what differs", func() bool { return log.say("config file is not up to date", "4s", "3s") })
+		c.Wait("a1 says what differs", func() bool { return log.say("configured settings are ignored", "fsm.Set", "4s", "3s") })
 		ctx := bounded(t, supnodetest.Patience)
 		set := func(ttl, h time.Duration, refusal ...string) {
 			t.Helper()

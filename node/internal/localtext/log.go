@@ -46,8 +46,8 @@ func (actorHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 // routine holds the beginnings of the warnings that describe a fault only in a cluster.
 var routine = []string{
 	"children were stopped in place",
-	"cluster.servers in the config file",
-	"config file is not up to date",
+	"configured servers are not up to date",
+	"configured settings are ignored",
 	"no leader is known",
 	"restart this server",
 }

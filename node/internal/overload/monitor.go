@@ -87,7 +87,8 @@ func (m *Monitor) Run(ctx context.Context) {
 		if turn := m.repeatedTurn(); turn > 0 && m.cfg.Log != nil && time.Since(warnedAt) >= warningInterval {
 			warnedAt = time.Now()
 			// A host that gives the process no time also lengthens a turn.
-			m.cfg.Log.Warn("the program's goroutines or a busy host delay this node, which may lose its lease and restart its actors; "+
+			m.cfg.Log.Warn("the program's goroutines or a busy host delay this node, which may lose its lease and restart its actors, "+
+				"or exit the program with status 70 if they are slow to stop; "+
 				"limit the goroutines that compute at once, raise lease_ttl, or run the program as an agent of idle servers",
 				"delay", turn.Round(time.Millisecond), "lease_ttl", m.cfg.TTL(), "cpu_pressure", formatPressure(m.readPressure().CPU))
 		}
