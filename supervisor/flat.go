@@ -61,12 +61,8 @@ func (c ChildSpec) unflattened() ChildSpec {
 	if c.FlatCommand == nil {
 		return c
 	}
-	var v validator
-	at := ""
-	if c.ID == "" { // it may be a template, which has further rules
-		at = "child_template."
-	}
-	if nested := v.flat(at, c); len(v.errors) == 0 {
+	v := validator{inTemplate: c.ID == ""} // it may be one, and a template has further rules
+	if nested := v.flat("", c); len(v.errors) == 0 {
 		return nested
 	}
 	return c

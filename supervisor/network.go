@@ -54,7 +54,7 @@ func (v *validator) aliases(at string, c ChildSpec) {
 	switch {
 	case len(c.Aliases) == 0:
 		return
-	case isTemplate(at):
+	case v.inTemplate:
 		v.add(at+"aliases", "a template cannot have aliases; use a child with a count")
 	case len(c.Aliases) > maxAliases:
 		v.add(at+"aliases", "%d aliases exceed the limit of %d", len(c.Aliases), maxAliases)

@@ -2,7 +2,6 @@ package supervisor
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/supnode/supnode/internal/selectorkind"
 )
@@ -125,7 +124,7 @@ func (c ChildSpec) Validate() []FieldError {
 // ValidateMade returns the errors in the child that the template c makes with args. It completes the
 // validation of a manifest, which cannot see these args.
 func (c ChildSpec) ValidateMade(args [][]byte) []FieldError {
-	var v validator
+	v := validator{inTemplate: true}
 	c = c.Make("", args)
 	v.rollout("", c)
 	v.args("", c)
@@ -159,6 +158,7 @@ type validator struct {
 	countedArgs  int               // total size of their args
 	countedBytes int               // total size of their specs
 	named        map[string]string // location of each global name
+	inTemplate   bool              // the current child is a template or is made from one; other children may also lack an ID
 }
 
 func (v *validator) add(location, format string, args ...any) {
@@ -194,6 +194,8 @@ func (v *validator) simple(at string, s Spec) {
 		v.add(at+"auto_shutdown", "simple_one_for_one does not support auto_shutdown; use never")
 	}
 	at += "child_template"
+	v.inTemplate = true
+	defer func() { v.inTemplate = false }()
 	switch t := s.ChildTemplate; {
 	case t == nil:
 		v.add(at, "simple_one_for_one needs a child_template (a child spec without an id)")
@@ -217,9 +219,6 @@ func (v *validator) simple(at string, s Spec) {
 		v.keepAllowed(at+".", s, *t)
 	}
 }
-
-// isTemplate reports whether the fields at a location belong to a template. A child without an ID may just lack it.
-func isTemplate(at string) bool { return strings.HasSuffix(at, "child_template.") }
 
 func (v *validator) child(at string, c ChildSpec) {
 	switch {

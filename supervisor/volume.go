@@ -128,7 +128,7 @@ func (v *validator) execVolumes(o *object, a *ExecArgs) {
 func (v *validator) volumeUser(at string, c ChildSpec) {
 	var what string
 	switch {
-	case isTemplate(at):
+	case v.inTemplate:
 		what = "a template"
 	case c.Count != nil && *c.Count > 1:
 		what = fmt.Sprintf("a child with count %d", *c.Count)
