@@ -60,10 +60,7 @@ func restoreDirectoryMode(path string, log hclog.Logger) {
 	if err != nil || !isOwn(state) || !state.Mode().IsRegular() || state.Size() == 0 {
 		return
 	}
-	mode := dir.Mode().Perm() &^ 0o020
-	if mode&0o007 == 0 { // the directory was private
-		mode = 0o700
-	}
+	const mode = 0o700               // the mount has also let the group write the files, so it must not reach them
 	if os.Chmod(path, mode) == nil { // otherwise it is refused
 		log.Warn("restored the mode of the data directory, which its group could write", "data_dir", path,
 			"from", fmt.Sprintf("%04o", dir.Mode().Perm()), "to", fmt.Sprintf("%04o", mode))

@@ -168,7 +168,7 @@ func TestOnlyTheNodesOwnDirectoryGetsItsModeBack(t *testing.T) {
 		want     fs.FileMode // 0 if the directory is refused
 	}{
 		"after fsGroup":        {true, fs.ModeSetgid | 0o770, 0o700},
-		"readable by others":   {true, fs.ModeSetgid | 0o775, 0o755},
+		"readable by others":   {true, fs.ModeSetgid | 0o775, 0o700},
 		"without state":        {false, fs.ModeSetgid | 0o770, 0},
 		"without setgid":       {true, 0o770, 0},
 		"writable by everyone": {true, fs.ModeSetgid | 0o777, 0},
