@@ -118,7 +118,7 @@ func (n *Node) networkWarning() string {
 		warnings = append(warnings, fmt.Sprintf("the leader is only reachable through %s", relay))
 	}
 	if advice := n.peers.SlowNetworkAdvice(); advice != "" {
-		if cause := n.load.Read().Cause(); cause != "" {
+		if cause := n.load.Read(0).Cause(); cause != "" {
 			advice += "; this node is slow itself: " + cause
 		}
 		warnings = append(warnings, advice)

@@ -93,8 +93,9 @@ type Driver struct {
 
 // expiry describes the moment at which a lease ran out.
 type expiry struct {
-	term leaderTerm
-	load overload.Reading
+	term            leaderTerm
+	load            overload.Reading
+	stoppedChildren bool
 }
 
 // NewDriver makes a driver; nothing runs before Run.
@@ -369,11 +370,11 @@ func (d *Driver) step(evs ...Event) {
 // logChanges logs significant status changes.
 func (d *Driver) logChanges(prev, cur Status) {
 	if cur.Lapses > prev.Lapses {
-		load := d.load.Read()
+		load, stopped := d.load.Read(d.overdue(prev)), prev.Children-prev.Keeps
 		d.log.Warn("lease lapsed; stopping children", append([]any{"session", prev.Session, "reason", cur.LastLapse,
-			"children", prev.Children - prev.Keeps, "kept_running", cur.Keeps}, load.LogValues()...)...)
+			"children", stopped, "kept_running", cur.Keeps}, load.LogValues()...)...)
 		if hasExpired := cur.LastLapse == notRenewed || cur.LastLapse == timerFired; hasExpired && !cur.Leaving {
-			d.expiry = &expiry{d.machine.leaderTerm, load}
+			d.expiry = &expiry{d.machine.leaderTerm, load, stopped > 0}
 		}
 	}
 	if cur.Discarded != prev.Discarded && cur.Discarded != "" {
@@ -382,7 +383,7 @@ func (d *Driver) logChanges(prev, cur Status) {
 	if cur.Session != prev.Session && !cur.Session.IsZero() {
 		d.log.Info("registered", "session", cur.Session)
 		if e := d.expiry; e != nil {
-			d.load.RecordLapse(e.load, e.term == d.machine.leaderTerm)
+			d.load.RecordLapse(e.load, e.term == d.machine.leaderTerm, e.stoppedChildren)
 			d.expiry = nil
 		}
 	}
@@ -399,6 +400,14 @@ func (d *Driver) logChanges(prev, cur Status) {
 	if cur.RefusedSpawns > prev.RefusedSpawns {
 		d.log.Debug("refused spawn orders", "count", cur.RefusedSpawns-prev.RefusedSpawns)
 	}
+}
+
+// overdue returns how long ago the lease of a status ended. It is negative before that, and 0 without a lease.
+func (d *Driver) overdue(s Status) time.Duration {
+	if s.Deadline == 0 {
+		return 0
+	}
+	return time.Duration(d.o.Clock.Now() - s.Deadline)
 }
 
 // perform carries out one action of the machine.

@@ -23,19 +23,20 @@ const (
 // A Reading is what a node has measured at one moment.
 type Reading struct {
 	Pressure
-	Delay time.Duration // the longest scheduling delay within the last two leases
+	Delay time.Duration // the longest scheduling delay within the period that was read
 
 	isLate      bool // Delay was long enough to endanger the lease
 	programBusy bool // so was the time that the node waited behind its program's goroutines
 }
 
-// Read returns the current measurements.
-func (m *Monitor) Read() Reading {
+// Read returns the measurements of the last lease, which ended overdue ago. A delay before that lease
+// began cannot explain its end.
+func (m *Monitor) Read(overdue time.Duration) Reading {
 	if m == nil {
 		return Reading{Pressure: Pressure{-1, -1, -1}}
 	}
 	ttl := m.cfg.TTL()
-	delay, turn := m.longest(2 * ttl)
+	delay, turn := m.longest(ttl + max(overdue, 0))
 	return Reading{Pressure: m.readPressure(), Delay: delay, isLate: delay >= ttl/4, programBusy: turn >= m.turnLimit()}
 }
 
@@ -68,20 +69,21 @@ func (r Reading) Cause() string {
 }
 
 type lapse struct {
-	at    time.Time
-	cause string
+	at              time.Time
+	cause           string
+	stoppedChildren bool
 }
 
 // RecordLapse counts an expired lease once the node has a new one. If the node was not late and the leader
 // has changed, the fault was elsewhere, or the servers were restarted. That lapse does not count.
-func (m *Monitor) RecordLapse(then Reading, sameLeader bool) {
+func (m *Monitor) RecordLapse(then Reading, sameLeader, stoppedChildren bool) {
 	cause := then.Cause()
 	if m == nil || cause == "" && !sameLeader {
 		return
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.lapses = append(m.lapses[max(0, len(m.lapses)+1-maxLapses):], lapse{time.Now(), cause})
+	m.lapses = append(m.lapses[max(0, len(m.lapses)+1-maxLapses):], lapse{time.Now(), cause, stoppedChildren})
 }
 
 // RepeatedLapses describes the recent lapses if there are several.
@@ -96,6 +98,10 @@ func (m *Monitor) RepeatedLapses() []string {
 	if cause == "" {
 		cause = "it measured no delay of its own; look for a cause on the leader's host and between the hosts, or raise lease_ttl"
 	}
-	return []string{fmt.Sprintf("it has lost its lease and stopped its children %d times in %.0f minutes; the last time, %s",
-		len(m.lapses), lapseMemory.Minutes(), cause)}
+	consequence := ""
+	if slices.ContainsFunc(m.lapses, func(l lapse) bool { return l.stoppedChildren }) {
+		consequence = ", which has stopped children"
+	}
+	return []string{fmt.Sprintf("it has lost its lease %d times in %.0f minutes%s; the last time, %s",
+		len(m.lapses), lapseMemory.Minutes(), consequence, cause)}
 }

@@ -158,8 +158,8 @@ func (m *Monitor) longest(d time.Duration) (delay, turn time.Duration) {
 		delay = max(0, time.Since(m.dueAt))
 	}
 	for _, s := range m.samples {
-		if time.Since(s.at) <= d {
-			delay, turn = max(delay, s.delay), max(turn, s.turn)
+		if within := d - time.Since(s.at); within > 0 { // a delay can have begun before that period
+			delay, turn = max(delay, min(s.delay, within)), max(turn, s.turn)
 		}
 	}
 	return delay, turn

@@ -47,7 +47,7 @@ func TestOnlyAMeasuredCauseIsNamed(t *testing.T) {
 			m := newMonitor(c.Pressure, nil)
 			for range minLapses {
 				m.delay(c.delay, c.turn)
-				m.RecordLapse(m.Read(), true)
+				m.RecordLapse(m.Read(0), true, true)
 			}
 			if got := fmt.Sprint(m.RepeatedLapses()); !strings.Contains(got, want) {
 				t.Errorf("got %q, want %q", got, want)
@@ -66,17 +66,44 @@ func TestRepeatedLapsesAreAProblemForAWhile(t *testing.T) {
 			}
 		}
 		for range 5 {
-			m.RecordLapse(m.Read(), false)
+			m.RecordLapse(m.Read(0), false, true)
 		}
 		expect("restarts of the only server", 0)
-		m.RecordLapse(m.Read(), true)
+		m.RecordLapse(m.Read(0), true, true)
 		expect("one lapse", 0)
 		m.delay(ttl, 0)
-		m.RecordLapse(m.Read(), false)
+		m.RecordLapse(m.Read(0), false, true)
 		expect("a stall of the leader itself", 1)
 		time.Sleep(lapseMemory)
 		expect("a quiet time", 0)
 	})
+}
+
+func TestEarlierPauseDoesNotExplainARestartOfTheServers(t *testing.T) {
+	for _, renewedFor := range []time.Duration{0, ttl / 2} {
+		virtualtime.Test(t, func(t *testing.T) {
+			m := newMonitor(Pressure{}, nil)
+			m.delay(2*ttl, 0)
+			m.RecordLapse(m.Read(ttl), true, true)
+			time.Sleep(renewedFor + ttl)
+			m.RecordLapse(m.Read(0), false, true)
+			if got := m.RepeatedLapses(); len(got) > 0 {
+				t.Errorf("after a pause, and a restart of the servers %v later, RepeatedLapses() = %q, want none", renewedFor, got)
+			}
+		})
+	}
+}
+
+func TestLapsesMentionChildrenOnlyIfSomeStopped(t *testing.T) {
+	for _, stopped := range []bool{false, true} {
+		m := newMonitor(Pressure{}, nil)
+		m.RecordLapse(m.Read(0), true, stopped)
+		m.RecordLapse(m.Read(0), true, false)
+		got := m.RepeatedLapses()
+		if len(got) != 1 || strings.Contains(got[0], "children") != stopped {
+			t.Errorf("RepeatedLapses() = %q, want one problem that mentions children = %t", got, stopped)
+		}
+	}
 }
 
 func TestPausesCauseNoWarning(t *testing.T) {
