@@ -85,8 +85,24 @@ func TestDeploySaysWhatASlowStopWaitsFor(t *testing.T) {
 	}
 	c.Run("supnode apply --watch 0 v0")
 	c.Await("test -e up")
-	c.Run("supnode apply --watch 0 v1 > progress 2>&1 &")
+	c.Run("exec > progress 2>&1; supnode apply --watch 0 v1 &") // Run waits while any process holds its output
 	c.Await("cat progress", "shop/web is still stopping", "1m0s", "npm start", "stop_signal_to: main")
 	c.Run("touch exit")
 	c.Await("cat progress", "applied v1")
+}
+
+func TestDeployDoesNotBlameAProgramForAFrozenNode(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, harness.Config{Nodes: 2, Servers: 1})
+	const manifest = `{name: shop, children: [{id: web, command: /bin/sleep, args: ["100%d"], selector: {node: n2, fallback: spread}}]}`
+	for version := range 2 {
+		c.Write(fmt.Sprint("v", version), fmt.Sprintf(manifest, version))
+	}
+	c.Run("supnode apply --watch 0 v0")
+	c.Must(c.Node("n2").Pause())
+	progress := c.Via("n1").Run("supnode apply --watch 0 v1 2>&1", "apply running")
+	c.Must(c.Node("n2").Resume())
+	if strings.Contains(progress, "still stopping") {
+		t.Errorf("the deploy explains a slow stop of the program, whose node was frozen:\n%s", progress)
+	}
 }

@@ -15,30 +15,52 @@ import (
 // slowStop is the time after which a stop is explained. A stop with the default timeout has ended by then.
 const slowStop = 6 * time.Second
 
+// clockTolerance is how far the clocks of the CLI and the leader may drift apart during a lease.
+const clockTolerance = 100 * time.Millisecond
+
 // A stopWatch explains the slow stops that hold up a request, once for each child or replica set.
 type stopWatch struct {
 	wait      supervisor.Wait
 	since     time.Time // when wait was first seen, or its child last read
+	leaseEnd  time.Time // the latest end of the lease of the child's node, as first read for this wait
 	explained map[supervisor.Key]bool
 }
 
 // explain takes what the request now waits for. It returns "" unless that is a slow stop.
 func (s *stopWatch) explain(ctx context.Context, sess *session.Session, w supervisor.Wait) string {
 	if w != s.wait {
-		s.wait, s.since = w, time.Now()
+		s.wait, s.since, s.leaseEnd = w, time.Now(), time.Time{}
 	}
 	k, isChild := w.Child.Parent()
 	if !isChild || time.Since(s.since) < slowStop {
 		return ""
 	}
-	s.since = time.Now()
 	child, err := session.Fetch(ctx, sess, session.With((*api.Client).Child, k))
 	k.Child = cmp.Or(child.ReplicaOf, k.Child)
 	if err != nil || child.Status != supervisor.StatusStopping || child.Behavior != supervisor.ExecBehavior || s.explained[k] {
+		s.since = time.Now()
+		return ""
+	}
+	if !s.hasRenewed(ctx, sess, child.Node) {
 		return ""
 	}
 	s.explained[k] = true
 	return describeSlowStop(child)
+}
+
+// hasRenewed reports whether a node has renewed its lease since the first call for this wait. Until then, the node
+// may be frozen or cut off, and the program may not even have received its stop signal.
+func (s *stopWatch) hasRenewed(ctx context.Context, sess *session.Session, name supervisor.NodeName) bool {
+	asked := time.Now()
+	node, err := session.Fetch(ctx, sess, session.With((*api.Client).Node, name))
+	if err != nil || node.LeaseExpiresIn == nil || *node.LeaseExpiresIn <= 0 {
+		return false
+	}
+	left := node.LeaseExpiresIn.Std()
+	if s.leaseEnd.IsZero() {
+		s.leaseEnd = time.Now().Add(left + clockTolerance)
+	}
+	return asked.Add(left).After(s.leaseEnd)
 }
 
 // describeSlowStop says what the stop of a command waits for. Only its owner can tell a slow flush from a
