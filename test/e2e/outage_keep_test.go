@@ -78,6 +78,7 @@ func TestDisconnectedNode(t *testing.T) {
 	h.Run("supnode ps --status disconnected", "db")
 	h.Run("supnode nodes show n4", "app/web (may still be running)")
 	h.Refuses("supnode nodes remove n4", "nodes release n4")
+	h.Refuses("supnode sup export app | sed '/replace_after/d' | supnode apply -", "an earlier copy", "nodes release n4")
 	h.Refuses("supnode children stop app/cache", "continues when the node reconnects")
 	h.Run("supnode children terminate app/web", "may still be running on n4")
 	if !alive(db) || !alive(cache) || !alive(web) {

@@ -239,10 +239,21 @@ func evaluate(st fsm.Start, replies func(sup.NodeName) (why string, known bool))
 func noEligibleNode(st fsm.Start) *sup.Problem {
 	if !st.NoBehavior {
 		return &sup.Problem{Code: sup.CodeNoAvailableNode, Supervisor: st.Key.Supervisor, Child: st.Key.Child, Reasons: st.Why,
-			Detail: fmt.Sprintf("no node can take child %s: %s", st.Key, joinReasons(st.Why, "%s"))}
+			Detail: fmt.Sprintf("no node can take child %s: %s%s", st.Key, joinReasons(st.Why, "%s"), orphanRemedy(st.Why))}
 	}
 	return &sup.Problem{Code: sup.CodeBehaviorNotFound, Supervisor: st.Key.Supervisor, Child: st.Key.Child, Behavior: st.Spec.Behavior,
 		Detail: fmt.Sprintf("child %s cannot start: no node has behavior %q: %s", st.Key, st.Spec.Behavior, sup.WhereIsBehavior(st.Spec.Behavior))}
+}
+
+// orphanRemedy returns the advice for a child that a copy on a lost host keeps from starting, or "". The reason
+// itself cannot give it, because Apply stores that text.
+func orphanRemedy(reasons []sup.NodeReason) string {
+	for _, r := range reasons {
+		if node, found := strings.CutPrefix(r.Reason, "an earlier copy of the child may still be running on "); found {
+			return fmt.Sprintf("; bring %s back, or run `supnode nodes release %[1]s` once that host is off", node)
+		}
+	}
+	return ""
 }
 
 // FormatReasons joins the reasons that nodes have reported. Each speaks of its own node.
