@@ -55,8 +55,9 @@ type Stat struct {
 	Resident      int64 // bytes
 }
 
-// Dead reports whether all threads have exited. A zombie may still have running threads.
-func (s Stat) Dead() bool { return s.State == 'X' || s.State == 'Z' && s.threads <= 1 }
+// Dead reports whether all threads have exited. The state is only that of the main thread, which also exits
+// when another thread calls exec.
+func (s Stat) Dead() bool { return (s.State == 'X' || s.State == 'Z') && s.threads <= 1 }
 
 // Exiting reports whether a process has started to exit.
 func (s Stat) Exiting() bool {
@@ -66,7 +67,27 @@ func (s Stat) Exiting() bool {
 
 // ReadStat reads a process's stat; false when the process is gone.
 func ReadStat(pid int) (Stat, bool) {
-	text := ReadFile(pid, "stat", make([]byte, 1024))
+	buffer := make([]byte, 1024)
+	return readStat(func() []byte { return ReadFile(pid, "stat", buffer) })
+}
+
+// maxStatReads bounds the attempts of readStat.
+const maxStatReads = 8
+
+// readStat reads again if the kernel has released the main thread during the read, and so reports no threads.
+// Either the process is gone, or another thread has taken over its PID in an exec.
+func readStat(read func() []byte) (Stat, bool) {
+	for range maxStatReads {
+		s, found := parseStat(read())
+		wasReleased := s.threads == 0 && s.Exiting()
+		if !wasReleased {
+			return s, found
+		}
+	}
+	return Stat{}, false
+}
+
+func parseStat(text []byte) (Stat, bool) {
 	_, rest, found := bytes.Cut(text[max(0, bytes.LastIndexByte(text, ')')):], []byte(") "))
 	f := bytes.Fields(rest)
 	if !found || len(f) < 22 {
