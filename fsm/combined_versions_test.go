@@ -120,7 +120,7 @@ func setsScale(g *scenario) {
 		switch {
 		case p == nil:
 		case g.edited && set.Supervisor != appName:
-			// The scale would remove a child that was added manually (deployments.md, Scale).
+			// The scale would remove a child that was added manually (live-change.md, Limits).
 		case p.Code == sup.CodeDuplicateChild && strings.HasPrefix(string(p.Child), string(set.Child)+"."):
 			// Another child has the ID of a new replica, and IDs are unique (S31).
 		case p.Code == sup.CodeInvalidSpec && slices.ContainsFunc(g.s.Replicas(set), cannotBeCopied):
@@ -158,7 +158,7 @@ func growthMayConflict(g *scenario, set sup.Key) bool {
 }
 
 // scalable reports whether supervisor n and its ancestors are idle (live-change.md, Concurrent operations),
-// and none is a replica itself (deployments.md, Scale).
+// and none is a replica itself (live-change.md, Limits).
 func scalable(g *scenario, n sup.Name) bool {
 	for _, c := g.s.parent(n); c != nil; _, c = g.s.parent(c.Key.Supervisor) {
 		if c.Spec.ReplicaOf != "" || c.Phase != Running || g.s.subtree(c).record.Op != nil {

@@ -14,17 +14,21 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
+// generatedPages are checked by the tests that write them.
+var generatedPages = []string{"commands.md", "config.md", "http.md", "manifest.md", "metrics.md"}
+
 // manual returns the README and the pages that are written by hand, by path.
 func manual(t *testing.T) map[string]string {
 	pages := map[string]string{}
-	for _, pattern := range []string{"README.md", "docs/start/*.md", "docs/guides/*.md", "docs/operating/*.md", "docs/reference/cli.md",
-		"docs/reference/compose.md", "docs/reference/health.md"} {
+	for _, pattern := range []string{"README.md", "docs/faq.md", "docs/start/*.md", "docs/guides/*.md", "docs/operating/*.md", "docs/reference/*.md"} {
 		paths, _ := filepath.Glob("../../" + pattern)
 		if len(paths) == 0 {
 			t.Fatalf("no page matches %s", pattern)
 		}
 		for _, path := range paths {
-			pages[path] = read(t, path)
+			if !slices.Contains(generatedPages, filepath.Base(path)) {
+				pages[path] = read(t, path)
+			}
 		}
 	}
 	return pages

@@ -12,7 +12,8 @@ import (
 )
 
 // verbatimPages run as they are written, with the actions in testdata/pages.
-var verbatimPages = []string{"start/getting-started.md", "guides/files.md", "guides/schedules.md", "guides/secrets.md", "guides/deployments.md", "guides/http-api.md"}
+var verbatimPages = []string{"start/getting-started.md", "guides/files.md", "guides/schedules.md", "guides/secrets.md", "guides/deployments.md",
+	"guides/http-api.md", "guides/restarts.md"}
 
 // afterTutorial lists the guides that continue with the tutorial's cluster.
 var afterTutorial = []string{"ci.md", "remove.md"}
@@ -47,10 +48,8 @@ var otherExamples = map[string]map[string]string{
 		"method: postgres": "TestDatabasesSurviveLossOfTheirHost",
 		"mariadb-backup":   "TestBackupRecipesRestoreTheirRows",
 		"restic dump":      "TestVolumesAreRestoredWithEachMethod",
-	},
-	"restore.md": {
-		"backups history": "TestVolumesAreRestoredWithEachMethod, with the time of its own backup",
-		"Type yes":        "shows times and sizes that differ in each run",
+		"backups history":  "TestVolumesAreRestoredWithEachMethod, with the time of its own backup",
+		"Type yes":         "shows times and sizes that differ in each run",
 	},
 	"postgres-upgrade.md": {
 		"pg_dumpall":    "TestEachPostgresVersionIsRestored",
@@ -62,7 +61,8 @@ var otherExamples = map[string]map[string]string{
 		"manage.py migrate":  "TestGuideMigratesDjango",
 	},
 	"observe-actors.md": {"type tracer": "TestOneTraceCrossesNodes"},
-	"shared-database.md": {
+	"names.md": {
+		"name: shop":       "TestContainerExamples",
 		"ip_nonlocal_bind": "TestAppsShareADatabaseAtTheBridge",
 		"allow:":           "TestAppsShareADatabaseAtTheBridge",
 		"name: shared":     "TestAppsShareADatabaseAtTheBridge",
@@ -111,7 +111,6 @@ var otherExamples = map[string]map[string]string{
 		"identity.Adopt": "TestLocalNodeOpensCopyWithoutAdoptingIt",
 	},
 	"https.md": {"proxy_protocol: [": "needs a balancer; TestYAMLExamplesAreValid checks its keys, and package httpproxy tests the protocol"},
-	"names.md": {"name: shop": "TestContainerExamples"},
 	"publish.md": {
 		"renew()":    "TestFloatingAddress",
 		"name: edge": "TestFloatingAddress",
@@ -133,6 +132,9 @@ var otherExamples = map[string]map[string]string{
 // In a guide's script, `example 'TEXT'` prints the first block of the guide that contains TEXT.
 var exampleCall = regexp.MustCompile(`\bexample '([^']+)'`)
 
+// `shows 'TEXT'` runs that block, and compares what it prints with the output block that follows it.
+var showsCall = regexp.MustCompile(`\bshows '([^']+)'`)
+
 // blockWith returns the index of the first block that contains text.
 func blockWith(t *testing.T, blocks [][]string, text string) int {
 	t.Helper()
@@ -143,12 +145,21 @@ func blockWith(t *testing.T, blocks [][]string, text string) int {
 	return i
 }
 
-// withExamples replaces the calls of example in a script, and marks their blocks as covered.
+// withExamples replaces the calls of example and shows in a script, and marks their blocks as covered.
 func withExamples(t *testing.T, script string, blocks [][]string, covered map[int]bool) string {
-	return exampleCall.ReplaceAllStringFunc(script, func(call string) string {
-		i := blockWith(t, blocks, exampleCall.FindStringSubmatch(call)[1])
+	quoted := func(i int) string {
 		covered[i] = true
-		return fmt.Sprintf("printf %%s '%s'", strings.ReplaceAll(blocks[i][2], "'", `'\''`))
+		return "'" + strings.ReplaceAll(blocks[i][2], "'", `'\''`) + "'"
+	}
+	script = exampleCall.ReplaceAllStringFunc(script, func(call string) string {
+		return "printf %s " + quoted(blockWith(t, blocks, exampleCall.FindStringSubmatch(call)[1]))
+	})
+	return showsCall.ReplaceAllStringFunc(script, func(call string) string {
+		i := blockWith(t, blocks, showsCall.FindStringSubmatch(call)[1])
+		if i+1 == len(blocks) || blocks[i+1][1] != "output" {
+			t.Fatalf("%s: no output follows the block", call)
+		}
+		return fmt.Sprintf("eval %s 2>&1 | fits %s", quoted(i), quoted(i+1))
 	})
 }
 
@@ -188,7 +199,7 @@ func TestEveryGuideExampleHasATest(t *testing.T) {
 					t.Errorf("there is no test %s", test)
 				}
 			}
-			verbatim := name == "recipes.md" || slices.Contains(afterTutorial, name) || slices.Contains(verbatimPages, "guides/"+name)
+			verbatim := name == "recipes.md" || name == "one-host.md" || slices.Contains(afterTutorial, name) || slices.Contains(verbatimPages, "guides/"+name)
 			for i, block := range blocks {
 				before, _, _ := strings.Cut(page, block[0])
 				if !covered[i] && !(verbatim && (block[1] == "sh" || block[1] == "output" || savedAs.MatchString(before))) {

@@ -32,7 +32,9 @@ func steps(page string) (all []step) {
 		case kind == "sh":
 			all = append(all, step{line: line, run: text})
 		case kind == "output":
-			all[len(all)-1].expect = strings.Split(text, "\n")
+			for line := range strings.SplitSeq(text, "\n") {
+				all[len(all)-1].expect = append(all[len(all)-1].expect, strings.TrimSpace(line)) // a block in a list is indented
+			}
 		}
 	}
 	return all

@@ -7,12 +7,12 @@ import (
 	"testing"
 )
 
-// Every sentence and table row of the security page has a line in testdata/security.txt, which names
+// Every sentence and table row of the security model has a line in testdata/security.txt, which names
 // its tests or says that it promises nothing.
 func TestSecurityPromisesHaveTests(t *testing.T) {
 	t.Parallel()
 	tests := testNames(t)
-	page := codeBlock.ReplaceAllString(read(t, "../../docs/operating/security.md"), "")
+	page := codeBlock.ReplaceAllString(read(t, "../../docs/reference/security.md"), "")
 	page = regexp.MustCompile(`(?m)^#.*$|^\|.*\n\|---.*$`).ReplaceAllString(page, "") // headings of sections and tables
 	var statements []string
 	for block := range strings.SplitSeq(page, "\n\n") {

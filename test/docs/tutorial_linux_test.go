@@ -86,6 +86,14 @@ func TestFailoverLesson(t *testing.T) {
 	runSteps(t, path, build(t), all)
 }
 
+// A cluster grows from one host to three, and one of its servers then moves its data to another disk.
+func TestOneHostGrowsToThree(t *testing.T) {
+	t.Parallel()
+	const path = "../../docs/guides/one-host.md"
+	all := slices.Concat([]step{freshHosts(t)}, pageSteps(t, path), pageSteps(t, "../../docs/operating/restart.md"))
+	runSteps(t, path, build(t), all)
+}
+
 // init --ssh and nodes upgrade meet mistakes, firewalls and hosts that are already set up.
 func TestHostsOverSSH(t *testing.T) {
 	t.Parallel()

@@ -89,7 +89,7 @@ func TestVolumesAreRestoredWithEachMethod(t *testing.T) {
 	data, wal := "volumes-n3/n3/shop/pgdata/"+h.volume("pgdata").Copy, "volumes-n3/n3/shop/wal/"+h.volume("wal").Copy
 	h.Run(fmt.Sprintf("test $((($(wc -l < %s/log) - $(wc -l < %s/rows)) / 2)) = 0; cat %[2]s/note; supnode restart shop/db", wal, data), "first")
 	h.Refuses("supnode volumes rm shop/pgdata "+former, "may hold writes that no backup has")
-	h.Run(strings.Replace(h.step("guides/restore.md", "volumes restore"), "2026-01-31T12:00:00Z", first.Time.Format(time.RFC3339Nano), 1), "restored shop/pgdata")
+	h.Run(strings.Replace(h.step("guides/backups.md", "volumes restore"), "2026-01-31T12:00:00Z", first.Time.Format(time.RFC3339Nano), 1), "restored shop/pgdata")
 
 	h.Run(inChild("web", "rm -r img")+"; supnode volumes restore shop/uploads --yes --node n2", "restored shop/uploads")
 	h.Run(inChild("web", "cat img/a; echo on $SUPNODE_NODE"), "cat", "on n2")

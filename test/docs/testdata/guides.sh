@@ -5,6 +5,7 @@ trap 'echo "failed: $BASH_COMMAND"' ERR
 trap '[[ $? =~ ^(0|77)$ ]] || tail -n 20 ./*.log' EXIT
 export SUPNODE_ADDR=http://127.0.0.1:8101 SUPNODE_CONFIG_DIR=$PWD/config PATH=$PWD/bin:$PATH
 mkdir bin
+(umask 077; head -c 32 /dev/urandom | base64 > secrets.key)
 
 # needs PROGRAM skips the test if the program is missing.
 needs() { command -v "$1" > /dev/null || { echo "$1 is not installed"; exit 77; }; }
@@ -18,6 +19,7 @@ cluster: {lease_ttl: 20s, servers: [{name: n1, addr: 127.0.0.1:7101}]}
 rpc: {listen: 127.0.0.1:710$1}
 admin: {listen: 127.0.0.1:810$1, socket: n$1.sock}
 exec: {enabled: true, allow: [/**], uploads: uploads$1, volumes: volumes$1}
+secrets: {key_file: secrets.key}
 ${2-}
 END
   "${SUPNODE-supnode}" start --config "n$1.yaml" 2> "n$1.log" &
@@ -49,6 +51,17 @@ socketserver.ThreadingTCPServer.allow_reuse_address = True
 socketserver.ThreadingTCPServer(("127.0.0.1", int(os.environ.get("PORT", 8080))), Echo).serve_forever()
 END
   done
+}
+
+# fits TEXT copies its input, and fails unless that is the text. Column widths do not count, and … is any text.
+fits() {
+  local input pattern
+  input=$(cat)
+  echo "$input"
+  pattern=$(tr -s ' ' <<< "$1" | sed 's/[][\\*?()]/\\&/g')
+  pattern=${pattern//$'…\n'/…}
+  pattern=${pattern//$'\n…'/…}
+  [[ $(tr -s ' ' <<< "$input") == ${pattern//…/*} ]] || { echo "the page says: $1"; false; }
 }
 
 # script_at PATH TEXT installs a shell script.

@@ -77,7 +77,8 @@ on n1 supnode sup show pool
 on n1 supnode sup start pool.yaml
 
 # A node.
-on n1 supnode nodes drain n2
+on n1 supnode stop pool/w2 # it is pinned to n2
+on n1 supnode nodes drain n2 --wait
 on n1 supnode nodes show n2
 on n1 supnode nodes undrain n2
 on n2 systemctl restart supnode

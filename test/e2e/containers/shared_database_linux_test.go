@@ -18,7 +18,7 @@ func TestAppsShareADatabaseAtTheBridge(t *testing.T) {
 	}
 	s.pushPostgres()
 	adapt := strings.NewReplacer("postgres:17", registry+"/shop/postgres:17", "volumes: [", `volumes: ["/usr:/usr:ro", `, "/etc/sysctl.d", ".").Replace
-	block := func(first string) string { return adapt(s.guideBlock("shared-database", first)) }
+	block := func(first string) string { return adapt(s.guideBlock("names", first)) }
 	h := s.StartHosts(harness.Config{Nodes: 1, Settings: block("publish:")})
 	s.Write("shared.yaml", block("name: shared"))
 	s.Write("blog.yaml", adapt(`{name: blog, children: [{id: web, image: "postgres:17", network: private, args: [sleep, "1000"],

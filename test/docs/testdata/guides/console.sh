@@ -12,6 +12,6 @@ children:
 END
 supnode apply --watch 0 shop.yaml
 supnode stop shop/web
-example 'supnode exec' > commands
+{ example '-it -- psql'; example 'pg_dump'; example 'manage.py migrate'; example 'manage.py shell'; } > commands
 script -qec 'bash -e commands' /dev/null | has 'console with -U postgres' | has 'ran the fix' | has progress | has 'did migrate' | has 'did shell'
 test "$(cat shop.sql)" = 'dump of shop'

@@ -3,7 +3,7 @@ start_node 1
 echo example | supnode secrets put app-key
 # Limits need a delegated cgroup v2, which few test machines have. TestLimitsAreEnforced covers them.
 example 'name: app' | grep -v limits: > app.yaml
-eval "$(example 'supnode ps app')" | has running
+shows 'supnode ps app'
 await 'supnode logs app/worker | has "--queue a"'
 supnode exec app/worker -- printenv API_KEY | has example
 supnode stop app

@@ -12,10 +12,10 @@ END
 # A public authority needs a real domain. Other tests order certificates from Pebble.
 start_node 1 "$(example 'acme:' | sed 's/"https:[^"]*"/self-signed/')"
 example 'name: shop' > shop.yaml
-supnode apply shop.yaml | has https://shop.example.com
+shows 'supnode apply'
 get() { curl -sS --noproxy '*' --connect-to ::127.0.0.1: "$@"; }
 await 'get -kL http://shop.example.com | has "https for 127.0.0.1"'
-eval "$(example 'certificates renew')" | has 'renewed, valid until'
+shows 'certificates renew'
 
 sed 's/route: .*/route: {hosts: [shop.example.com], redirect_from: [www.example.com]}/' shop.yaml | supnode apply -
 await 'get -kI "https://www.example.com/a?b" | has "https://shop.example.com/a?b"'
@@ -23,7 +23,7 @@ await 'get -kI "https://www.example.com/a?b" | has "https://shop.example.com/a?b
 supnode tls init --dir tls shop=shop.example.com
 cp tls/shop.pem fullchain.pem
 cp tls/shop-key.pem key.pem
-eval "$(example 'fullchain.pem')"
+shows 'fullchain.pem'
 sed 's/route: .*/route: {hosts: [shop.example.com], tls: shop-cert}/' shop.yaml | supnode apply -
 await 'get --cacert tls/ca.pem https://shop.example.com | has "https for"'
 

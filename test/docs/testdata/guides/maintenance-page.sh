@@ -10,12 +10,12 @@ supnode apply shop.yaml
 await 'get | has web.'
 before=$(pids)
 
-eval "$(example 'apply maintenance.yaml')"
+shows 'apply maintenance.yaml'
 await 'get | has "back soon"'
 for _ in {1..20}; do get | has 429; done
 await 'curl -s 127.0.0.1:8000 | has web.'
 supnode status | has 'to shop/notice' | exits 1 grep -E 'critical|[1-9][0-9]* of [0-9]+ requests failed'
 
-eval "$(example 'apply shop.yaml')"
+shows 'apply shop.yaml'
 await 'get | has web.'
 test "$(pids)" = "$before"

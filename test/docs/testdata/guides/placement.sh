@@ -3,7 +3,7 @@ for name in db web exporter; do script_at /opt/shop/$name 'echo "$@"; exec sleep
 start_node 1
 start_node 2
 example 'name: shop' > shop.yaml
-eval "$(example 'supnode ps shop')" | has NODE
+shows 'supnode ps shop'
 for node in n1 n2; do supnode ps --node $node | has shop/web; done
 
 example 'per_node' | sed 's#/usr/bin/prometheus-node-#/opt/shop/#' > host.yaml

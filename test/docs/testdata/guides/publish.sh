@@ -1,7 +1,7 @@
 program /opt/shop/db /opt/shop/web
 for i in 1 2; do start_node $i 'publish: {allow: [0.0.0.0]}'; done
 example 'name: shop' > shop.yaml
-supnode apply shop.yaml
+shows 'supnode status'
 await 'curl -s 127.0.0.1:6379 | has db'
 await 'curl -s 127.0.0.1:80 | has web.4 | has "PROXY TCP4"'
 supnode stop shop

@@ -10,9 +10,9 @@ children:
     volumes: [pgdata]
 END
 await 'supnode logs shop/db | has "ran on n1"'
-eval "$(example 'volumes move')"
+shows 'volumes move'
 await 'supnode logs shop/db | has "ran on n1 n2"'
 supnode stop shop/db
-eval "$(example 'volumes export')"
+shows 'volumes export'
 supnode restart shop/db
 await 'supnode logs shop/db | has "ran on n1 n2 n3"'
