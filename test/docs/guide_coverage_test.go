@@ -73,6 +73,7 @@ var otherExamples = map[string]map[string]string{
 		"- id: standby":       "TestStandbyTakesOverFromLostPrimary",
 		"pg_stat_replication": "TestStandbyTakesOverFromLostPrimary",
 		"nodes release":       "TestStandbyTakesOverFromLostPrimary",
+		"n1 released":         "TestStandbyTakesOverFromLostPrimary",
 		"pg_promote":          "TestStandbyTakesOverFromLostPrimary",
 		"volumes rm":          "TestStandbyTakesOverFromLostPrimary",
 		"pg_is_in_recovery":   "TestStandbyTakesOverFromLostPrimary",
@@ -125,6 +126,7 @@ var otherExamples = map[string]map[string]string{
 		"bin/celery":  "TestGuideWorkersLoseNoJob",
 		"--watch":     "TestGuideWorkersLoseNoJob",
 		"nodes drain": "TestGuideWorkersLoseNoJob",
+		"is drained":  "TestOperations",
 	},
 	"volumes.md": {"LAST USED": "shows times and sizes that differ in each run", "name: shop": "TestContainerExamples"},
 }

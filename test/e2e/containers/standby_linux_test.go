@@ -82,11 +82,11 @@ func TestStandbyTakesOverFromLostPrimary(t *testing.T) {
 	before := h.Run(incarnations)
 
 	h.Kill("n3")
-	h.Await(block("supnode nodes release"))
+	h.Await(block("supnode nodes release"), strings.TrimSpace(block("n1 released")))
 	h.Run(block("supnode stop shop/db"))
 	head, _, _ := strings.Cut(primary, "  - id: db\n")
 	s.Write("shop.yaml", head+web+standby+"    aliases: [primary]\n")
-	h.Await(block("supnode apply shop.yaml\nsupnode exec shop/standby"))
+	h.Await(block("supnode apply shop.yaml\n   supnode exec shop/standby"))
 	h.Await(sql("primary", "insert into orders values (0)"))
 	h.Run(sql("primary", "select count(distinct generate_series) from orders"), "1002")
 	h.Run(incarnations, before)
