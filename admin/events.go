@@ -6,6 +6,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
+	"github.com/supnode/supnode/internal/eventpath"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -13,14 +14,15 @@ import (
 type listEvents struct {
 	Reading
 	Since  uint64 `query:"since" doc:"Return events after this ID; 0 starts at the oldest retained event."`
-	Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"1000"`
+	Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"1000" doc:"Number of events to examine."`
 	Follow bool   `query:"follow" doc:"Wait up to 20 seconds for an event if there is none yet."`
+	Path   string `query:"path" maxLength:"4096" doc:"Only events that concern this SUP or SUP/CHILD, or its replicas or descendants. A page can then be empty; continue until next reaches last_id."`
 	// LastEventID applies only to streams.
 	LastEventID string `header:"Last-Event-ID" doc:"Overrides since for a stream."`
 }
 
 type eventList struct {
-	Events []sup.Event `json:"events" doc:"In order, without gaps."`
+	Events []sup.Event `json:"events" doc:"In order, and without gaps unless path is set."`
 	Next   uint64      `json:"next" doc:"Pass as since to get the next page."`
 	LastID uint64      `json:"last_id" doc:"ID of the newest event."`
 }
@@ -49,9 +51,11 @@ func (a *api) eventRoutes() {
 		}
 		list := eventList{Events: []sup.Event{}, Next: in.Since, LastID: ans.LastEvent}
 		for _, e := range ans.Events {
-			e.Time = e.Time.UTC()
-			list.Events = append(list.Events, e)
 			list.Next = e.ID
+			if eventpath.Matches(e, in.Path) {
+				e.Time = e.Time.UTC()
+				list.Events = append(list.Events, e)
+			}
 		}
 		return answered(ans, list), nil
 	})

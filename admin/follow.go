@@ -8,11 +8,13 @@ import (
 	"fmt"
 	"mime"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/supnode/supnode/internal/eventpath"
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
@@ -152,6 +154,8 @@ func (a *api) stream(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	discreet := !a.hasRole(ctx, Operator)
+	path := r.URL.Query().Get("path")
+	unwanted := func(e sup.Event) bool { return !eventpath.Matches(e, path) }
 	beginStream(w)
 	out := eventStream{w: w, control: http.NewResponseController(w), writeTimeout: a.followers.writeTimeout}
 	if gap != nil {
@@ -161,11 +165,11 @@ func (a *api) stream(w http.ResponseWriter, r *http.Request) {
 		if discreet {
 			ans.Discreet()
 		}
-		if err = out.write(ans.Events); err != nil {
-			break
-		}
 		if n := len(ans.Events); n > 0 {
 			q.Since = ans.Events[n-1].ID
+		}
+		if err = out.write(slices.DeleteFunc(slices.Clone(ans.Events), unwanted)); err != nil {
+			break
 		}
 		q.Wait = a.followers.heartbeat
 		ans, err = a.node.Read(ctx, q)

@@ -242,6 +242,18 @@ func TestFollowContinuesUntilInterrupted(t *testing.T) {
 	}
 }
 
+// The stream has the events of all apps, so it begins after the history that the node has filtered.
+func TestFollowOfOneAppSkipsTheHistoryOfOthers(t *testing.T) {
+	t.Parallel()
+	c, addr := fakeNode(t, map[string]string{
+		"GET /v1/events?consistency=stale&path=shop&since=0": `200 {"events":[{"id":3,"supervisor":"shop"}],"next":900,"last_id":900}`,
+	})
+	_, out, _ := run(t, "events shop --follow -o json "+addr, "")
+	if last := c.asked[len(c.asked)-1]; out != `{"id":3,"supervisor":"shop"}`+"\n" || last != "GET /v1/events?since=900" {
+		t.Errorf("printed %q after the requests %q", out, c.asked)
+	}
+}
+
 // watched calls then when upon is written.
 type watched struct {
 	bytes.Buffer

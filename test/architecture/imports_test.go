@@ -52,7 +52,7 @@ var layers = [][]string{
 	{"client"},
 	{"internal/httpclient", "internal/msgrelay", "internal/yamlfile"},
 	{"internal/privatenet"},
-	{"internal/auth", "internal/bundle", "internal/envfile", "internal/inplace", "internal/mux", "internal/podman", "internal/redact", "internal/warning"},
+	{"internal/auth", "internal/bundle", "internal/envfile", "internal/eventpath", "internal/inplace", "internal/mux", "internal/podman", "internal/redact", "internal/warning"},
 	{"actor/actortest"},
 	{"internal/actorhost"},
 	{"actor", "internal/reload"},

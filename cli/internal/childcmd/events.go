@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"github.com/supnode/supnode/cli/eventline"
 	"github.com/supnode/supnode/cli/internal/session"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/eventpath"
 	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -58,36 +58,66 @@ func (c *command) events() *cobra.Command {
 
 // printEvents prints all events after since. Under -o json, each event is one line.
 func (c *command) printEvents(ctx context.Context, cl *httpclient.Client, since uint64, path string) error {
-	lines := eventline.New(c.Out)
-	for found := false; ; {
+	lines, query := eventline.New(c.Out), url.Values{}
+	if path != "" {
+		query.Set("path", path)
+	}
+	found, err := c.printPages(ctx, cl, lines, query, &since, path)
+	if query.Has("path") && session.NeedsUpgrade(err) { // then only printEvent filters
+		var more bool
+		more, err = c.printPages(ctx, cl, lines, url.Values{}, &since, path)
+		found = found || more
+	}
+	if err == nil && !found && path != "" {
+		fmt.Fprintf(c.Err, "supnode: no events found for %s; supnode ps lists the names\n", path)
+	}
+	return err
+}
+
+// printPages prints the events after since, up to the newest, and advances since past each page.
+func (c *command) printPages(
+	ctx context.Context, cl *httpclient.Client, lines *eventline.Writer, query url.Values, since *uint64, path string,
+) (found bool, err error) {
+	for {
 		var page eventPage
-		err := cl.Get(ctx, &page, url.Values{"since": {strconv.FormatUint(since, 10)}}, "v1", "events")
-		if c.passGap(err, &since) {
+		query.Set("since", strconv.FormatUint(*since, 10))
+		err := cl.Get(ctx, &page, query, "v1", "events")
+		if c.passGap(err, since) {
 			continue
 		}
 		if err != nil {
-			return err
+			return found, err
 		}
 		for _, raw := range page.Events {
 			printed, err := c.printEvent(lines, raw, path)
 			if err != nil {
-				return err
+				return found, unprintable{err}
 			}
 			found = found || printed
 		}
-		if since = page.Next; since >= page.LastID {
-			if !found && path != "" {
-				fmt.Fprintf(c.Err, "supnode: no events found for %s; supnode ps lists the names\n", path)
-			}
-			return nil
+		*since = page.Next
+		if page.Next >= page.LastID {
+			return found, nil
 		}
 	}
 }
+
+// unprintable marks an error of printEvent, as opposed to one of a request.
+type unprintable struct{ error }
+
+func (e unprintable) Unwrap() error { return e.error }
 
 // followEvents streams events until ctx is done, resuming after the last event if the stream
 // breaks. Every node serves the same sequence, even without a leader.
 func (c *command) followEvents(ctx context.Context, cl *api.Client, since uint64, path string) error {
 	lines := eventline.New(c.Out)
+	if path != "" {
+		// The node filters the history. If it cannot, the stream has the same events, or explains the failure.
+		_, err := c.printPages(ctx, cl.HTTP(), lines, url.Values{"path": {path}, "consistency": {"stale"}}, &since, path)
+		if errors.As(err, &unprintable{}) {
+			return err
+		}
+	}
 	warned := false
 	print := func(id uint64, event json.RawMessage) error {
 		since, warned = id, false
@@ -131,12 +161,8 @@ func (c *command) passGap(err error, since *uint64) bool {
 func (c *command) printEvent(lines *eventline.Writer, raw json.RawMessage, path string) (printed bool, err error) {
 	var e supervisor.Event
 	err = json.Unmarshal(raw, &e)
-	concerned := func(k supervisor.Key) bool {
-		name := k.String() + "/"
-		return strings.HasPrefix(name, path+"/") || strings.Contains(path, "/") && strings.HasPrefix(name, path+".") // a replica
-	}
 	switch {
-	case path != "" && !concerned(supervisor.Key{Supervisor: e.Supervisor, Child: e.Child}) && !slices.ContainsFunc(e.AffectedChildren, concerned):
+	case !eventpath.Matches(e, path):
 		return false, nil
 	case c.JSON():
 		_, err := fmt.Fprintf(c.Out, "%s\n", raw)
