@@ -197,10 +197,7 @@ func (s *State) checkHistory() error {
 	next := s.history.oldest()
 	var size int64
 	for _, c := range s.history.chunks {
-		n := uint64(0)
-		for range c.all() {
-			n++
-		}
+		n := c.countEvents()
 		if c.First != next || c.Count != n || n == 0 {
 			return fmt.Errorf("C8: a chunk of %d events begins at %d instead of %d", n, c.First, next)
 		}

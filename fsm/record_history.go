@@ -45,10 +45,32 @@ func (h *history) add(encoded []byte, limit int64) {
 	c.Count++
 	h.size += int64(len(c.Data) - before)
 	for h.size > limit && len(h.chunks) > 1 {
-		h.size -= int64(len(h.chunks[0].Data))
-		h.chunks[0] = chunk{}
-		h.chunks = h.chunks[1:]
+		h.dropOldest()
 	}
+}
+
+func (h *history) dropOldest() {
+	h.size -= int64(len(h.chunks[0].Data))
+	h.chunks[0] = chunk{}
+	h.chunks = h.chunks[1:]
+}
+
+// dropSoundChunk drops the oldest chunk unless it is the only one, or State.checkHistory has to report it.
+func (h *history) dropSoundChunk() {
+	if len(h.chunks) < 2 {
+		return
+	}
+	oldest := h.chunks[0]
+	if n := oldest.countEvents(); n > 0 && n == oldest.Count && oldest.First+n == h.chunks[1].First {
+		h.dropOldest()
+	}
+}
+
+func (c chunk) countEvents() (n uint64) {
+	for range c.all() {
+		n++
+	}
+	return n
 }
 
 // oldest is the id of the oldest event kept, or newest+1.

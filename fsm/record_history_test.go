@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"bytes"
+	"errors"
 	"testing"
 
 	"github.com/supnode/supnode/internal/fastcbor"
@@ -50,5 +52,33 @@ func TestEventsAreReadableDuringAppends(t *testing.T) {
 	}
 	if since != 500 || h.oldest() < 500 {
 		t.Errorf("read up to %d, kept from %d on", since, h.oldest())
+	}
+}
+
+// A server verifies each of its snapshots, which must not take the memory of a second history.
+func TestVerificationChecksEveryChunkButKeepsOne(t *testing.T) {
+	for name, damage := range map[string]func(*chunk){
+		"sound":       nil,
+		"wrong count": func(c *chunk) { c.Count++ },
+		"gap":         func(c *chunk) { c.First-- },
+		"torn":        func(c *chunk) { c.Data = c.Data[:len(c.Data)-1] },
+	} {
+		s := New()
+		for range 1000 {
+			s.history.add(make([]byte, 50), MinEventHistory)
+		}
+		if damage != nil {
+			damage(&s.history.chunks[2])
+		}
+		var snapshot bytes.Buffer
+		if _, err := s.Capture().WriteTo(&snapshot); err != nil {
+			t.Fatal(err)
+		}
+		restored, err := restore(&snapshot, restoreOptions{dropsEvents: true})
+		if damage != nil && !errors.Is(err, ErrCorrupt) || damage == nil && err != nil {
+			t.Errorf("%s: got the error %v", name, err)
+		} else if err == nil && len(restored.history.chunks) != 1 {
+			t.Errorf("%s: kept %d chunks, want 1", name, len(restored.history.chunks))
+		}
 	}
 }

@@ -31,10 +31,22 @@ func Restore(r io.Reader) (*State, error) { return Options{}.Restore(r) }
 // Restore is like the function [Restore].
 func (o Options) Restore(r io.Reader) (*State, error) { return restore(r, restoreOptions{Options: o}) }
 
+// VerifySnapshot checks a snapshot as Restore does, and returns its index. It holds only the newest events
+// in memory, because the event history can be most of a snapshot.
+func (o Options) VerifySnapshot(r io.Reader) (index uint64, err error) {
+	s, err := restore(r, restoreOptions{Options: o, dropsEvents: true})
+	if err != nil {
+		return 0, err
+	}
+	return s.index, nil
+}
+
 type restoreOptions struct {
 	Options
 	lenient  bool // accept records that violate invariants
 	decoders int  // goroutines that decode ahead of the caller
+
+	dropsEvents bool // keep only the last chunk of the history
 }
 
 // maxDecoders is enough to keep the goroutine that builds the state busy.
@@ -69,6 +81,9 @@ func restore(r io.Reader, o restoreOptions) (_ *State, err error) {
 		}
 		if err := b.add(frame); err != nil {
 			return nil, fmt.Errorf("snapshot: %w (%w)", ErrCorrupt, err)
+		}
+		if o.dropsEvents {
+			s.history.dropSoundChunk()
 		}
 	}
 	if _, err := f.r.ReadByte(); err != io.EOF {

@@ -183,9 +183,9 @@ func (r *Replica) snapshotSize() (int64, error) {
 
 // VerifySnapshot implements store.Options.VerifySnapshot by loading the snapshot as a restart would.
 func VerifySnapshot(content io.Reader, index uint64) error {
-	state, err := stateOptions.Restore(content)
-	if err == nil && state.Index() > index { // it is lower if the last entries are not commands
-		err = fmt.Errorf("its content is at index %d: %w", state.Index(), fsm.ErrCorrupt)
+	last, err := stateOptions.VerifySnapshot(content)
+	if err == nil && last > index { // it is lower if the last entries are not commands
+		err = fmt.Errorf("its content is at index %d: %w", last, fsm.ErrCorrupt)
 	}
 	return err
 }
