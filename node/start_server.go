@@ -238,6 +238,9 @@ func (n *Node) maybeRetire(ctx context.Context) bool {
 	return false
 }
 
+// AgreedTime implements service.Server.
+func (s *server) AgreedTime() (time.Time, bool) { return s.time.Now() }
+
 // readClock implements agreedtime.Sampler.Read.
 func (n *Node) readClock(ctx context.Context, voter sup.NodeName) int64 {
 	if voter == n.cfg.Name {

@@ -13,6 +13,7 @@ import (
 	"context"
 	"net"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -113,6 +114,8 @@ type Server interface {
 	IsLeader() bool
 	VoterIDs() []raft.ServerID
 	OtherVoters() []peers.Server
+	// AgreedTime returns the wall time on which a majority of the servers agree, or false. Only the leader has one.
+	AgreedTime() (time.Time, bool)
 	// CheckVersion fails if a command needs a newer cluster version. Propose and Execute check this too.
 	CheckVersion(fsm.Command) error
 

@@ -65,7 +65,7 @@ func TestRetention(t *testing.T) {
 	}{
 		"hourly backups":                    {hourly(0, 1000, "a", "shop/data"), 0, usual},
 		"after a long outage":               {hourly(0, 1000, "a", "shop/data"), 10000 * time.Hour, usual},
-		"a volume of the run has keep: 9h":  {hourly(0, 12, "a", "shop/data", "shop/wal"), 0, "0 1 2 3 4 5 6 7 8"},
+		"a volume of the run has keep: 9h":  {hourly(0, 12, "a", "shop/data", "shop/wal"), 0, "0 1 2 3 4 5 6 7 8 9"},
 		"a former copy":                     {append(hourly(0, 9, "a", "shop/data"), hourly(9, 12, "old", "shop/data")...), 0, "0 1 2 3 4 5 6 9 10 11"},
 		"a volume that is now off":          {hourly(0, 9, "a", "shop/cache"), 0, "0 1 2 3 4 5 6 7 8"},
 		"a deleted volume":                  {hourly(0, 9, "a", "shop/gone"), 0, "0 1 2 3 4 5 6 7 8"},
@@ -73,11 +73,15 @@ func TestRetention(t *testing.T) {
 		"the snapshots of another program":  {[]snapshot{{ID: "50:other", Tags: []string{tagOwn}}}, 0, "50"},
 		"another cluster's incomplete runs": {[]snapshot{{ID: "50:other", Tags: []string{tagOwn, "run=x", "time=1", "cluster=d"}}}, 0, "50"},
 
-		"keep was lowered":           {tagged("keep=9h", hourly(0, 12, "a", "shop/data")), 0, "0 1 2 3 4 5 6 7 8"},
-		"keep was raised":            {tagged("keep=1h", hourly(0, 12, "a", "shop/wal")), 0, "0 1 2 3 4 5 6 7 8"},
-		"a removed app":              {tagged("keep=8h", hourly(0, 12, "a", "old/data")), 0, "0 1 2 3 4 5 6 7"},
+		"the clock jumps ahead":   {hourly(0, 12, "a", "shop/wal"), 72 * time.Hour, "0 1 2 3 4 5 6 7 8 9"},
+		"and makes a backup":      {append(saved(-72, "a", "shop/wal"), hourly(0, 12, "a", "shop/wal")...), 72 * time.Hour, "-72 0 1 2 3 4 5 6 7 8"},
+		"a leader that was ahead": {append(hourly(-73, -71, "a", "shop/wal"), hourly(0, 12, "a", "shop/wal")...), 0, "-73 -72 0 1 2 3 4 5 6 7 8"},
+
+		"keep was lowered":           {tagged("keep=9h", hourly(0, 12, "a", "shop/data")), 0, "0 1 2 3 4 5 6 7 8 9"},
+		"keep was raised":            {tagged("keep=1h", hourly(0, 12, "a", "shop/wal")), 0, "0 1 2 3 4 5 6 7 8 9"},
+		"a removed app":              {tagged("keep=8h", hourly(0, 12, "a", "old/data")), 0, "0 1 2 3 4 5 6 7 8"},
 		"a removed app of format 6":  {hourly(0, 9, "a", "old/data"), 0, "0 1 2 3 4 5 6 7 8"},
-		"format 6 before a rollback": {append(tagged("keep=8h", saved(0, "a", "shop/data")), hourly(1, 12, "a", "shop/data")...), 0, "0 1 2 3 4 5 6 7"},
+		"format 6 before a rollback": {append(tagged("keep=8h", saved(0, "a", "shop/data")), hourly(1, 12, "a", "shop/data")...), 0, "0 1 2 3 4 5 6 7 8"},
 		"another cluster":            {tagged("cluster=d", hourly(0, 9, "a", "shop/data")), 0, "0 1 2 3 4 5 6 7 8"},
 		"the states of a backup":     {slices.Concat(hourly(0, 10, "c", "state"), saved(10, "a", "shop/data"), hourly(11, 13, "c", "state")), 0, "0 1 2 3 4 5 6 9 10 11"},
 	} {

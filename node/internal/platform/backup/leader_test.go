@@ -224,6 +224,22 @@ func TestDamageIsRepairedAndStopsTheDeletion(t *testing.T) {
 	}
 }
 
+func TestRepositoryIsOnlyCheckedWithoutAnAgreedTime(t *testing.T) {
+	_, files := fakeRestic(t, damagedRestic)
+	w := newWorld(t, "db data")
+	l, server := w.leader()
+	l.server = workingServer{server, w}
+	for _, disagrees := range []bool{true, false} {
+		server.disagrees = disagrees
+		_, err := l.runNow(t.Context(), "prune")
+		expect.NoError(t, err)
+		calls, _ := os.ReadFile(files + ".calls")
+		if !strings.Contains(string(calls), "check") || strings.Contains(string(calls), "forget") == disagrees {
+			t.Errorf("with disagreement = %t, the calls were %q", disagrees, calls)
+		}
+	}
+}
+
 func TestInterruptedCheckStaysDue(t *testing.T) {
 	w := newWorld(t)
 	l := w.workingLeader()

@@ -47,13 +47,18 @@ func (l leader) prune(ctx context.Context, tool restic, rec *fsm.BackupRecord) e
 	} else if warning != "" { // the rest of its run would look abandoned
 		return errors.New(warning)
 	}
+	now, agreed := l.server.AgreedTime()
+	if !agreed {
+		l.log.Warn("old backups were not deleted", "reason", "the servers do not agree on the time")
+		return nil
+	}
 	current := map[string]target{}
 	l.server.View(func(s *fsm.State) {
 		for _, t := range targetsOf(s, tool.repository) {
 			current[t.name()] = t
 		}
 	})
-	expired := c.expired(current, tool.Cluster, time.Now())
+	expired := c.expired(current, tool.Cluster, now)
 	for ids := range slices.Chunk(expired, maxForget) {
 		if err := tool.do(ctx, idleTimeout, append([]string{"forget", "--quiet"}, ids...)...); err != nil {
 			return err

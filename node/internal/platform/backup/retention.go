@@ -23,9 +23,9 @@ func (c catalog) expired(current map[string]target, cluster string, now time.Tim
 		kept[i] = r.foreign || r.archives == nil && (r.cluster != cluster || now.Sub(r.time) < abandonedAfter)
 		for _, a := range r.archives {
 			if byName[a.Name] == nil {
-				byName[a.Name] = &retention{target: current[a.Name]}
+				byName[a.Name] = &retention{target: current[a.Name], from: now}
 			}
-			if byName[a.Name].keeps(a, now) {
+			if byName[a.Name].keeps(a) {
 				kept[i] = true
 			}
 		}
@@ -45,11 +45,14 @@ type retention struct {
 	count       int
 	days, weeks periods
 	keep        time.Duration // of the last backup that records one; legacy backups inherit it
+	// from is the time from which ages count: the earliest of the agreed time and the two newest backups. A clock
+	// that jumps ahead makes one backup due at once, so only the second newest shows that time has really passed.
+	from time.Time
 }
 
 // keeps reports whether a backup stays. Only backups of current copies expire, so those of an empty copy never
 // push out the last ones with data. Days and weeks count only if they have a backup, so an outage does not either.
-func (r *retention) keeps(a archive, now time.Time) bool {
+func (r *retention) keeps(a archive) bool {
 	if r.volume.Copy != a.Copy || r.policy.Method == sup.BackupOff {
 		return true
 	}
@@ -59,10 +62,13 @@ func (r *retention) keeps(a archive, now time.Time) bool {
 		return true
 	}
 	r.count++
+	if r.count <= 2 && a.Began.Before(r.from) {
+		r.from = a.Began
+	}
 	year, week := a.Began.ISOWeek()
 	daily := r.days.add(a.Began.Year()*400+a.Began.YearDay(), keepDays)
 	weekly := r.weeks.add(year*100+week, keepWeeks)
-	return daily || weekly || r.count <= keepNewest || now.Sub(a.Began) < max(r.keep, r.policy.Keep.Std())
+	return daily || weekly || r.count <= keepNewest || r.from.Sub(a.Began) < max(r.keep, r.policy.Keep.Std())
 }
 
 type periods []int

@@ -19,7 +19,10 @@ type fullServer struct {
 	service.Server
 	state     *fsm.State
 	proposals int
+	disagrees bool // on the time
 }
+
+func (s *fullServer) AgreedTime() (time.Time, bool) { return time.Now(), !s.disagrees }
 
 func (s *fullServer) View(read func(*fsm.State))  { read(s.state) }
 func (*fullServer) CatchUp(context.Context) error { return nil }
