@@ -54,7 +54,7 @@ func (p *keyPair) watch() (end func()) {
 func (p *keyPair) certificates() []reload.Certificate {
 	leaf := p.inUse.Load().Leaf
 	return []reload.Certificate{{Field: "admin.tls.cert", Path: p.files.Paths[0], From: leaf.NotBefore, Until: leaf.NotAfter,
-		Renew: "replace the file; it is reloaded without a restart"}}
+		Renew: "replace the file, which is reloaded without a restart; if it is also the node's own certificate, " + reload.RunInit}}
 }
 
 // ReadCertificates loads a certificate and key as Listen does and describes the certificate.

@@ -11,7 +11,6 @@ import (
 	"github.com/supnode/supnode/internal/actorhost"
 	"github.com/supnode/supnode/internal/diskspace"
 	"github.com/supnode/supnode/internal/health"
-	"github.com/supnode/supnode/internal/reload"
 	"github.com/supnode/supnode/node/internal/consensus/election"
 	"github.com/supnode/supnode/node/internal/service"
 )
@@ -21,11 +20,12 @@ func (n *Node) ownProblemKinds() []service.ProblemKind {
 	return []service.ProblemKind{
 		service.LocalProblem(health.DiskFull, func() []string { return errorText(diskspace.CheckStart(n.cfg.DataDir, 0)) }),
 		service.LocalProblem(health.DiskLow, n.lowDisks),
-		service.LocalProblem(health.Certificate, func() []string { return reload.Endings(n.access.Certificates(), time.Now()) }),
+		{Kind: health.Certificate, Find: n.expiringCertificates},
 		service.LocalProblem(health.Guardian, n.guardianFault),
 		service.LocalProblem(health.MemoryLow, n.lowMemory),
 		service.LocalProblem(health.Network, func() []string { return []string{n.networkWarning()} }),
 		n.serverProblem(health.Clocks, (*server).clockDisagreement),
+		{Kind: health.ClockSkew, Scope: service.Cluster, Find: n.wrongClocks},
 		service.LocalProblem(health.NoLeader, n.missingLeader),
 		service.LocalProblem(health.LogsLost, n.blockedLogs),
 		{Kind: health.PortClosed, Scope: service.Cluster, Find: n.connectionFaults(election.PortClosed)},
@@ -49,6 +49,32 @@ func (n *Node) lowDisks() (found []string) {
 		if dir != "" {
 			found = append(found, errorText(diskspace.Check(dir, 0))...)
 		}
+	}
+	return found
+}
+
+func (n *Node) expiringCertificates(context.Context) (found []service.Problem) {
+	now := time.Now()
+	for _, c := range n.access.Certificates() {
+		p := service.Problem{Detail: c.Ending(now)}
+		if c.Critical(now) {
+			p.Severity = health.Critical
+		}
+		if p.Detail != "" {
+			found = append(found, p)
+		}
+	}
+	return found
+}
+
+// wrongClocks finds nothing unless the node leads, because only the leader reads the clocks.
+func (n *Node) wrongClocks(context.Context) (found []service.Problem) {
+	s := n.server()
+	if s == nil {
+		return nil
+	}
+	for _, skew := range s.time.Skews() {
+		found = append(found, service.Problem{Node: skew.Voter, Detail: skew.String()})
 	}
 	return found
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/supnode/supnode/internal/reload"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -30,8 +31,10 @@ type identity struct {
 // Remedies for error messages.
 const (
 	makeFiles = "`supnode tls init` creates the files"
-	renewNode = "renew it with `supnode tls renew` or the tool that issued it"
-	renewCA   = "renew it with `supnode tls renew " + CAName + "` or the tool that issued it, then copy it to every node"
+	renewNode = reload.RunInit + "; if you set them up in another way, renew it with `supnode tls renew` or the tool " +
+		"that issued it, and copy it to the node"
+	renewCA = reload.RunInit + "; if you set them up in another way, renew it with `supnode tls renew " + CAName + "` or the tool " +
+		"that issued it, and copy it to every node"
 )
 
 // loadIdentity reads and validates the TLS files, so that errors surface before the first handshake.

@@ -83,10 +83,10 @@ func (p Problem) expand(template string) string {
 	return strings.NewReplacer("SUBJECT", subject, "NODE", string(p.Node), "APP", string(p.Supervisor)).Replace(template)
 }
 
-// Complete adds the kind, its severity and its remedy to the result of a finder.
+// Complete adds the kind and its remedy to the result of a finder, and its severity unless the finder has raised that.
 func (k *Kind) Complete(p Problem) Problem {
 	app, _, _ := strings.Cut(string(p.Supervisor), "/")
-	p.Supervisor, p.Kind, p.Severity = sup.Name(app), k.Name, k.Severity
+	p.Supervisor, p.Kind, p.Severity = sup.Name(app), k.Name, cmp.Or(p.Severity, k.Severity)
 	if !k.OwnRemedy {
 		p.Detail += "; " + p.expand(k.Remedy)
 	}

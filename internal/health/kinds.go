@@ -166,6 +166,11 @@ var (
 		Meaning: "No majority of the servers agrees on the time, which schedules and alarms need.",
 		Remedy:  "check the time synchronization of the servers", OwnRemedy: true,
 	})
+	ClockSkew = declare(Kind{
+		Name: "clock_skew", Severity: Warning, Title: "The clock of NODE is wrong",
+		Meaning: "For a minute, a server's clock has differed by over a minute from the time on which the majority agrees.",
+		Remedy:  "check the time synchronization of NODE, which judges tokens and certificates by its own clock",
+	})
 	ContainerNetwork = declare(Kind{
 		Name: "container_network", Severity: Warning, Title: "Containers on NODE cannot reach other hosts",
 		Meaning: "A node's containers [cannot reach other hosts](../guides/names.md#firewalls).",
@@ -215,9 +220,11 @@ var (
 	})
 	Certificate = declare(Kind{
 		Name: "certificate", Severity: Warning, Title: "A certificate of NODE expires",
-		Meaning: "A node's certificate, its admin certificate or its CA expires within 30 days.",
-		Remedy:  "run `supnode tls renew`", OwnRemedy: true,
-		Alerts: []string{"SupnodeCertificateExpires"},
+		Meaning: "A node's certificate, its admin certificate or its CA expires within 30 days. This becomes critical in the last " +
+			"seven days. A certificate that lasts at most 90 days is critical only once it has expired.",
+		Remedy:    "[renew the certificates](certificates.md#renew-the-certificates) with `supnode init --ssh NAME=ADDR…`, or with the tool that issued them",
+		OwnRemedy: true,
+		Alerts:    []string{"SupnodeCertificateExpires"},
 	})
 	TLSReload = declare(Kind{
 		Name: "tls_reload", Severity: Warning, Title: "NODE has rejected its TLS files",

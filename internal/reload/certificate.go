@@ -12,6 +12,16 @@ const (
 	Urgent = 7 * 24 * time.Hour
 )
 
+// maxShortLifetime is 90 days, plus the hour by which issuers may backdate a certificate.
+const maxShortLifetime = 90*24*time.Hour + time.Hour
+
+// ShortLived reports whether a certificate lasts at most 90 days. A tool renews such a certificate, often
+// only days or hours before it expires.
+func ShortLived(from, until time.Time) bool { return until.Sub(from) <= maxShortLifetime }
+
+// RunInit begins the advice for a certificate that expires.
+const RunInit = "run `supnode init --ssh NAME=ADDR…` with all hosts"
+
 // The certificate expiry metric.
 const (
 	Metric      = "supnode_certificate_expiry_timestamp_seconds"
@@ -59,6 +69,12 @@ func (c Certificate) Ending(now time.Time) string {
 		return fmt.Sprintf("%s expired on %s, and new connections fail: %s", what, at, c.Renew)
 	}
 	return fmt.Sprintf("%s expires in %s, on %s: %s", what, span(c.Until.Sub(now)), at, c.Renew)
+}
+
+// Critical reports whether the certificate has expired, or is in its last seven days and not short-lived.
+func (c Certificate) Critical(now time.Time) bool {
+	at := c.stage(now)
+	return at == over || at == urgent && !ShortLived(c.From, c.Until)
 }
 
 // Endings returns the expiry warnings for all certificates.

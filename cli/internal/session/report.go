@@ -21,6 +21,9 @@ import (
 
 // Finish prints the error, if any, of the command line args, and returns the exit status.
 func (s *Session) Finish(err error, args []string, program string) int {
+	if IsExpired(err) {
+		err = explainExpiry(err)
+	}
 	var report strings.Builder
 	switch {
 	case err == nil || errors.As(err, new(ProgramStatus)):

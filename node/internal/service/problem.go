@@ -33,7 +33,8 @@ const (
 type ProblemKind struct {
 	Kind  *health.Kind
 	Scope Scope
-	// Find leaves Kind, Severity and Title empty. Viewers can read the details.
+	// Find leaves Kind and Title empty, and Severity unless the kind says when it becomes critical. Viewers can
+	// read the details.
 	Find func(context.Context) []Problem
 }
 

@@ -41,6 +41,7 @@ type Sampler struct {
 	mu      sync.Mutex
 	agreed  leader.TimeAgreed
 	problem string // why the last round found no agreement
+	skews   map[sup.NodeName]Skew
 }
 
 // Run samples the clocks and publishes each agreement, until ctx is done.
@@ -61,7 +62,7 @@ func (s *Sampler) Run(ctx context.Context, publish func(leader.TimeAgreed)) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.agreed, s.problem = leader.TimeAgreed{}, ""
+	s.agreed, s.problem, s.skews = leader.TimeAgreed{}, "", nil
 }
 
 type reading struct {
@@ -77,13 +78,15 @@ func (s *Sampler) sample(ctx context.Context, ahead time.Duration, publish func(
 	}
 	var offsets []int64
 	var report []string
+	var answers []reading
+	var offset int64
 	for i := range voters {
 		r, text := <-readings, "no answer"
 		if r.wall != 0 {
 			offsets, text = append(offsets, r.wall-r.at), time.Unix(0, r.wall).UTC().Format(time.RFC3339)
+			answers = append(answers, r)
 		}
 		report = append(report, fmt.Sprintf("%s: %s", r.voter, text))
-		var offset int64
 		offset, agreed = calendar.Agree(offsets, len(voters))
 		// A new leader does not wait for the answer of the server whose failure it replaces.
 		if _, valid := s.Now(); agreed && (!valid || i == len(voters)-1) {
@@ -94,7 +97,9 @@ func (s *Sampler) sample(ctx context.Context, ahead time.Duration, publish func(
 			publish(t)
 		}
 	}
-	if !agreed {
+	if agreed {
+		s.recordSkews(answers, offset)
+	} else {
 		slices.Sort(report)
 		s.mu.Lock()
 		defer s.mu.Unlock()
