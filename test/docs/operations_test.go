@@ -16,7 +16,7 @@ func TestOperations(t *testing.T) {
 	t.Parallel()
 	operating := func(name string) string { return read(t, filepath.Join("..", "..", "docs", "operating", name+".md")) }
 	var page string
-	for _, name := range []string{"servers", "certificates", "maintenance", "recovery", "integrity", "monitoring"} {
+	for _, name := range []string{"servers", "maintenance", "recovery", "integrity", "monitoring"} {
 		page += operating(name)
 	}
 	upgrade, _, _ := strings.Cut(operating("upgrading"), "\n## ")

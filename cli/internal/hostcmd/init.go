@@ -36,8 +36,8 @@ func (c *command) initCluster() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "init NAME=ADDR…", Short: "Set up a cluster, or add, change and replace its hosts",
 		Long: "With --ssh, inspect the hosts, print a plan, install and start their nodes, and save the connection\n" +
-			"as a context. Run it again to add a host, correct an address, promote agents or replace a lost\n" +
-			"host, or after a failure. It never removes a host that you leave out.\n\n" +
+			"as a context. Run it again to add a host, correct an address, promote agents, replace a lost\n" +
+			"host or renew the certificates, or after a failure. It never removes a host that you leave out.\n\n" +
 			"Without --ssh, only save the context and write a directory for each new host, ready to copy to\n" +
 			"/etc/supnode.\n\n" +
 			"ADDR is HOST[:PORT][,HOST…]. Nodes dial the first HOST, on port 7101 by default. This machine\n" +
@@ -125,7 +125,7 @@ func (c *command) writePlan(plan *provision.Plan, name string, updateURLs func([
 	added := plan.NewNodes()
 	err = contexts.Update(func(f *contexts.File) (err error) {
 		if name, err = contextName(*f, plan, name); err != nil {
-			return session.Usagef("%w; choose a name with --name", err)
+			return session.Usagef("%w", err)
 		}
 		entry := func(token string) string {
 			return fmt.Sprintf("- {name: admin, role: admin, sha256: \"%x\"}\n", admin.NewToken("admin", admin.Admin, token).Digest)
@@ -166,9 +166,23 @@ func contextName(f contexts.File, plan *provision.Plan, name string) (string, er
 	}
 	name = cmp.Or(name, filepath.Base(dir))
 	if _, taken := f.Contexts[name]; taken && !ours(name) {
-		return "", fmt.Errorf("the context %q belongs to another cluster; run \"supnode context rm %s\" if that is gone", name, name)
+		return "", foreignContextError(plan, name)
 	}
-	return name, contexts.CheckName(name)
+	if err := contexts.CheckName(name); err != nil {
+		return "", fmt.Errorf("%w; choose a name with --name", err)
+	}
+	return name, nil
+}
+
+// foreignContextError explains that the name of a plan's context is taken. For a new cluster, that is the
+// first sign of a missing directory.
+func foreignContextError(plan *provision.Plan, name string) error {
+	if plan.First {
+		return fmt.Errorf("the context %q belongs to another cluster, and %s holds none. %s If that cluster is gone, run "+
+			"\"supnode context rm %[1]s\". For a second cluster, choose a name with --name", name, plan.Dir, provision.LostDirectoryAdvice)
+	}
+	return fmt.Errorf("the context %q belongs to another cluster; run \"supnode context rm %[1]s\" if that is gone, "+
+		"or choose a name with --name", name)
 }
 
 func (c *command) printWritten(plan *provision.Plan, added []provision.Node, context string) {

@@ -15,6 +15,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/provision"
 	"github.com/supnode/supnode/cli/internal/session"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/internal/poll"
 	sup "github.com/supnode/supnode/supervisor"
@@ -105,6 +106,51 @@ func (c *runningCluster) members(ctx context.Context) (members, error) {
 	return all, nil
 }
 
+// inspect adds what the cluster knows to a situation. After an error, it has added nothing.
+func (c *runningCluster) inspect(ctx context.Context, situation *provision.Situation) error {
+	all, err := c.members(ctx)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*leaderTimeout)
+	defer cancel()
+	var info sup.ClusterInfo
+	if err := c.client.HTTP().Get(ctx, &info, nil, "v1", "cluster"); err != nil {
+		return err
+	}
+	situation.Members, situation.Revoked, situation.EventHistory = all, info.Revoked, info.EventHistory
+	for name := range all {
+		if !slices.ContainsFunc(situation.Hosts, func(h provision.Inspected) bool { return h.Name == name }) {
+			situation.Expiring = c.expiring(ctx, all) // only hosts that are not listed need this
+			break
+		}
+	}
+	return nil
+}
+
+// expiring returns Situation.Expiring, which is empty if the cluster does not list its problems.
+func (c *runningCluster) expiring(ctx context.Context, all members) map[sup.NodeName]bool {
+	var list struct{ Problems []health.Problem }
+	if err := c.client.HTTP().Get(ctx, &list, nil, "v1", "problems"); err != nil {
+		return nil
+	}
+	expiring := map[sup.NodeName]bool{}
+	for name, m := range all {
+		if m.Up {
+			expiring[name] = false
+		}
+	}
+	for _, p := range list.Problems {
+		switch p.Kind {
+		case health.Certificate.Name:
+			expiring[p.Node] = true
+		case health.Unreachable.Name:
+			delete(expiring, p.Node)
+		}
+	}
+	return expiring
+}
+
 // await calls step with the current members until it succeeds, and prints each new reason to wait.
 func (c *runningCluster) await(ctx context.Context, timeout time.Duration, step func(members) error) error {
 	deadline := time.Now().Add(timeout)
@@ -119,7 +165,7 @@ func (c *runningCluster) await(ctx context.Context, timeout time.Duration, step 
 			return refusal
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("timed out after %s: %v; \"systemctl status supnode\" on a host shows what its node waits for", timeout, err)
+			return fmt.Errorf("timed out after %s: %w; \"systemctl status supnode\" on a host shows what its node waits for", timeout, err)
 		}
 		if reason != shown {
 			fmt.Fprintln(c.progress, eventline.Printable(reason))

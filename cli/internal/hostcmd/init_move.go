@@ -21,29 +21,29 @@ import (
 // A member that moves to an address which the others cannot reach drops out of a working cluster. A forgotten
 // private address on the command line is enough for that, so init tests such a move and asks first.
 
-// askHosts returns the addresses of the members that are up according to the running nodes among the hosts.
-// targets and hosts have the same order.
-func askHosts(ctx context.Context, targets []*remote.Target, hosts []provision.Inspected) (map[sup.NodeName]string, error) {
+// askHosts adds to a situation what the running nodes among its hosts know: the addresses of the members that
+// are up, and the revoked certificates. targets and the hosts have the same order.
+func askHosts(ctx context.Context, targets []*remote.Target, situation *provision.Situation) error {
 	var running []*remote.Target
-	for i, h := range hosts {
+	for i, h := range situation.Hosts {
 		if h.Running && !h.Bootstrapping {
 			running = append(running, targets[i])
 		}
 	}
-	var mu sync.Mutex // guards up
-	up := map[sup.NodeName]string{}
-	err := remote.Each(running, func(t *remote.Target) error {
-		nodes, err := t.Members(ctx)
+	var mu sync.Mutex // guards situation
+	situation.SeenUp = map[sup.NodeName]string{}
+	return remote.Each(running, func(t *remote.Target) error {
+		nodes, revoked, err := t.Members(ctx)
 		mu.Lock()
 		defer mu.Unlock()
 		for _, n := range nodes {
 			if isUp(n) {
-				up[n.Name] = n.Addr
+				situation.SeenUp[n.Name] = n.Addr
 			}
 		}
+		situation.Revoked = append(situation.Revoked, revoked...)
 		return err
 	})
-	return up, err
 }
 
 // approveMoves fails unless the new addresses of the members that are up are reachable, and the user agrees.

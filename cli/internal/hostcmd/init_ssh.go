@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/provision"
 	"github.com/supnode/supnode/cli/internal/remote"
 	"github.com/supnode/supnode/cli/internal/session"
+	"github.com/supnode/supnode/rpc"
 )
 
 // lossTimeout limits the wait for the lease of a host that is being replaced. The longest lease ends within 77 s.
@@ -27,6 +29,10 @@ type setup struct {
 	context   string
 	current   bool
 	probeURLs []string
+	probeErr  error // why the cluster did not answer
+
+	hasRenewed        bool // this round or an earlier one has installed certificates
+	hasRenewedContext bool
 }
 
 // initOverSSH takes a second round if the first could only bring up a cluster that did not answer.
@@ -34,8 +40,9 @@ func (c *command) initOverSSH(ctx context.Context, o initOptions) error {
 	if err := provision.CheckHosts(o.hosts, nil); err != nil {
 		return session.Usagef("%w", err)
 	}
+	hasRenewed := false
 	for round := range 2 {
-		s := &setup{command: c, options: o}
+		s := &setup{command: c, options: o, hasRenewed: hasRenewed}
 		err := s.prepare(ctx)
 		if errors.As(err, &provision.UsageError{}) {
 			return session.Usagef("%w", err)
@@ -49,7 +56,11 @@ func (c *command) initOverSSH(ctx context.Context, o initOptions) error {
 		if err := s.apply(ctx); err != nil {
 			return fmt.Errorf("%w\nCorrect this, and run the same command again", err)
 		}
+		hasRenewed = s.hasRenewed
 		if !s.decision.Partial {
+			if err := s.revokedError(); err != nil {
+				return fmt.Errorf("%w\nThe other nodes are up", err)
+			}
 			fmt.Fprintln(c.Out, "All nodes are up.")
 			if !s.plan.First && slices.ContainsFunc(s.decision.Changes, func(c provision.Change) bool { return c.Fresh }) {
 				fmt.Fprintln(c.Out, "To move running children to the new hosts, run `supnode nodes rebalance`.")
@@ -70,16 +81,16 @@ func (s *setup) prepare(ctx context.Context) (err error) {
 	if err != nil {
 		return session.Usagef("%w", err)
 	}
+	if err := checkNotReplaced(s.options.dir); err != nil {
+		return err
+	}
 	saved, err := contexts.Load()
 	if err != nil {
 		return err
 	}
 	s.context, err = contextName(saved, s.plan, s.options.context)
 	if err != nil {
-		return session.Usagef("%w; choose a name with --name", err)
-	}
-	if err := checkNotReplaced(s.options.dir); err != nil {
-		return err
+		return session.Usagef("%w", err)
 	}
 	targets, hosts, err := s.options.ssh.Inspect(ctx, s.plan, s.options.hosts)
 	if err != nil {
@@ -91,6 +102,7 @@ func (s *setup) prepare(ctx context.Context) (err error) {
 	}
 	situation.URLs = saved.Contexts[s.context].Addrs
 	situation.AsServers, situation.Containers = s.options.asServers, s.options.containers
+	situation.Now, situation.HasRenewed = time.Now(), s.hasRenewed
 	s.decision, err = s.decide(ctx, situation, targets)
 	if err != nil {
 		return err
@@ -101,7 +113,19 @@ func (s *setup) prepare(ctx context.Context) (err error) {
 	if err := s.assignChanges(targets); err != nil {
 		return err
 	}
+	if err := s.revokedError(); err != nil && len(s.targets) == 0 {
+		return err
+	}
 	return s.approveMoves(ctx)
+}
+
+// revokedError returns an error if a listed host stays out of the cluster.
+func (s *setup) revokedError() error {
+	var errs []error
+	for _, name := range s.decision.Revoked {
+		errs = append(errs, fmt.Errorf("%s: its certificate is revoked; leave the host out, or reinstall it to use it again", name))
+	}
+	return errors.Join(errs...)
 }
 
 // decide completes the situation with the members of the cluster, if it answers.
@@ -115,14 +139,17 @@ func (s *setup) decide(ctx context.Context, situation provision.Situation, targe
 		return nil, err
 	}
 	defer cluster.client.Close()
-	situation.Members, err = cluster.members(ctx)
-	if refusal := cluster.refusedToken(err); refusal != nil {
+	s.probeErr = cluster.inspect(ctx, &situation)
+	if refusal := cluster.refusedToken(s.probeErr); refusal != nil {
 		return nil, refusal
 	}
-	if err != nil {
-		fmt.Fprintln(s.Out, "The cluster does not answer, so this plan only starts it. Another plan follows when it answers.")
-		situation.SeenUp, err = askHosts(ctx, targets, situation.Hosts)
-		if err != nil {
+	if s.probeErr != nil {
+		if session.IsExpired(s.probeErr) {
+			fmt.Fprintln(s.Out, "The cluster does not answer with a valid certificate, so this plan only restores its servers. Another plan follows when it answers.")
+		} else {
+			fmt.Fprintln(s.Out, "The cluster does not answer, so this plan only starts it. Another plan follows when it answers.")
+		}
+		if err := askHosts(ctx, targets, &situation); err != nil {
 			return nil, err
 		}
 	}
@@ -142,7 +169,14 @@ func (s *setup) decide(ctx context.Context, situation provision.Situation, targe
 
 func (s *setup) assignChanges(targets []*remote.Target) error {
 	fmt.Fprintln(s.Out, "Plan:")
+	if until := s.decision.CAUntil; !until.IsZero() {
+		fmt.Fprintf(s.Out, "  %s: renew the CA until %s\n", filepath.Join(s.plan.Dir, rpc.CAFile), until.UTC().Format(time.DateOnly))
+	}
 	for _, t := range targets {
+		if slices.Contains(s.decision.Revoked, t.Name) {
+			fmt.Fprintf(s.Out, "  %s: leave it out, because its certificate is revoked\n", t)
+			continue
+		}
 		i := slices.IndexFunc(s.decision.Changes, func(c provision.Change) bool { return c.Name == t.Name })
 		if i < 0 {
 			fmt.Fprintf(s.Out, "  %s: set it up when the cluster answers\n", t)
@@ -175,8 +209,14 @@ func (s *setup) apply(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := s.renewContexts(); err != nil {
+		return err
+	}
 	if err := remote.Each(s.targets, func(t *remote.Target) error { return t.Configure(ctx) }); err != nil {
 		return err
+	}
+	if slices.ContainsFunc(s.decision.Changes, func(c provision.Change) bool { return c.Renewal.Any() }) {
+		s.hasRenewed = true
 	}
 	cluster, err := s.connect(slices.Concat(s.probeURLs, s.decision.URLs))
 	if err != nil {
@@ -191,15 +231,38 @@ func (s *setup) apply(ctx context.Context) (err error) {
 		return err
 	}
 	if s.decision.Partial {
-		if err := cluster.awaitNodes(ctx); err != nil {
-			return fmt.Errorf("%w\nIf most servers are lost, see docs/operating/recovery.md", err)
-		}
-		return nil
+		return s.awaitAnswer(ctx, cluster)
 	}
 	if err := remote.Each(s.targets, func(t *remote.Target) error { return t.CheckWebPorts(ctx) }); err != nil {
 		s.warn(err)
 	}
 	return s.completeMembership(ctx, cluster)
+}
+
+// renewContexts gives each saved context that trusts the directory's CA the current certificate of that CA.
+func (s *setup) renewContexts() error {
+	return contexts.Update(func(f *contexts.File) error {
+		for name, saved := range f.Contexts {
+			if renewed := s.plan.WithCurrentCA(saved.CA); renewed != saved.CA {
+				saved.CA = renewed
+				f.Contexts[name], s.hasRenewedContext = saved, true
+			}
+		}
+		return nil
+	})
+}
+
+// awaitAnswer ends a partial round. It does not wait for an expired certificate that the round has left in place.
+func (s *setup) awaitAnswer(ctx context.Context, cluster *runningCluster) error {
+	mayHelp := func(c provision.Change) bool { return c.Certify != nil || c.Start || c.Restart }
+	if session.IsExpired(s.probeErr) && !s.hasRenewed && !s.hasRenewedContext && !slices.ContainsFunc(s.decision.Changes, mayHelp) {
+		return fmt.Errorf("no certificate was renewed: %w", s.probeErr)
+	}
+	err := cluster.awaitNodes(ctx)
+	if err != nil && !session.IsExpired(err) && !s.hasRenewed {
+		return fmt.Errorf("%w\nIf most servers are lost, see docs/operating/recovery.md", err)
+	}
+	return err
 }
 
 // startNodes restarts the nodes of a working cluster last and one at a time, so that it keeps its quorum.

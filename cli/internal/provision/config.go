@@ -3,6 +3,8 @@ package provision
 import (
 	"fmt"
 	"strings"
+
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 // dataDir is node.data_dir of a node on a host of its own.
@@ -17,6 +19,19 @@ const AdminSocket = "/run/supnode/admin.sock"
 // defaultACME is routes.acme of a server.
 const defaultACME = `{directory: "https://acme-v02.api.letsencrypt.org/directory"}`
 
+// A full event history of the default size takes a server of less than smallServer a large part of its
+// memory, so the hosts of its cluster get smallHistory.
+const (
+	smallServer           = 2 << 30
+	smallHistory sup.Size = 8 << 20
+)
+
+// sharedSettings are the choices that added hosts take over from the first ones.
+type sharedSettings struct {
+	containers   bool
+	smallHistory bool
+}
+
 // formatServers returns the lines of a YAML list.
 func formatServers(servers []server, indent string) (list string) {
 	for _, s := range servers {
@@ -26,7 +41,7 @@ func formatServers(servers []server, indent string) (list string) {
 }
 
 // nodeConfig returns the config file of a node.
-func nodeConfig(n Node, servers []server, containers bool) []byte {
+func nodeConfig(n Node, servers []server, shared sharedSettings) []byte {
 	data, uploads, volumes, listen := dataDir, "/var/cache/supnode", "/var/lib/supnode-volumes", n.listenAddress()
 	if n.InPlace {
 		data, uploads, volumes = "./data", "./uploads", "./"+volumesDir
@@ -38,6 +53,9 @@ func nodeConfig(n Node, servers []server, containers bool) []byte {
 	line("\nnode:\n  name: %q\n  data_dir: %s", n.Name, data)
 	line("\ncluster:\n  servers:")
 	b.WriteString(formatServers(servers, "    "))
+	if shared.smallHistory {
+		line("  event_history: %s  # saves memory on small servers; see docs/operating/sizing.md", smallHistory)
+	}
 	line("\nrpc:\n  listen: %q\n  advertise: %q", hostPort(listen, n.Port), n.NodeAddr())
 	line("  tls: {ca: ca.pem, cert: %[1]s.pem, key: %[1]s-key.pem}", n.Name)
 	line("  agents: viewer  # an agent's certificate alone cannot change the cluster")
@@ -49,10 +67,10 @@ func nodeConfig(n Node, servers []server, containers bool) []byte {
 	line("\nexec:  # whoever has an operator or admin token can run any program here")
 	line("  enabled: true\n  allow: [\"/**\"]\n  uploads: %s", uploads)
 	line("  volumes: %s  # the data of named volumes; the directory must exist", volumes)
-	if containers && !n.InPlace {
+	if shared.containers && !n.InPlace {
 		line("  users: [nobody]  # the node runs as root, but commands without an image do not")
 	}
-	if containers {
+	if shared.containers {
 		line("  containers: {images: [\"**\"]}  # any image; see docs/guides/containers.md")
 	} else {
 		line("  # containers: {images: [\"docker.io/library/*\"]}  # needs root and Podman; see docs/guides/containers.md")

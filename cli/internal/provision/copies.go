@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/supnode/supnode/internal/certfile"
 	"github.com/supnode/supnode/internal/durable"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -40,13 +41,11 @@ func (f Files) addresses() []string {
 
 // Issued parses a PEM certificate, and returns nil unless it comes from the cluster's CA.
 func (p *Plan) Issued(text []byte) *x509.Certificate {
-	chain := parseCertificates(text)
-	for _, ca := range readCertificates(p.path(rpc.CAFile)) {
-		if len(chain) > 0 && chain[0].CheckSignatureFrom(ca) == nil {
-			return chain[0]
-		}
+	chain := certfile.Parse(text)
+	if len(chain) == 0 || certfile.IssuerOf(chain[0], certfile.Read(p.path(rpc.CAFile))) == nil {
+		return nil
 	}
-	return nil
+	return chain[0]
 }
 
 func certificateFile(name sup.NodeName) string { return string(name) + ".pem" }
@@ -85,6 +84,11 @@ func (p *Plan) Situation(hosts []Inspected) (Situation, error) {
 	}
 	copies, err := p.readCopies()
 	s := Situation{Hosts: hosts, dir: p.Dir, lastServers: p.servers, copies: copies, hasCAKey: exists(p.path(rpc.CAKeyFile))}
+	s.cas, s.renewed = certfile.Read(p.path(rpc.CAFile)), map[sup.NodeName]*x509.Certificate{}
+	_, s.caErr = rpc.LoadCA(p.Dir)
+	for _, h := range hosts {
+		s.renewed[h.Name] = p.latestCertificate(h.Name)
+	}
 	if exists(p.path(rpc.CAFile)) {
 		names, _ := fs.Glob(os.DirFS(p.Dir), LoginFile("", "*")) // the pattern is valid
 		for _, name := range names {
@@ -96,7 +100,7 @@ func (p *Plan) Situation(hosts []Inspected) (Situation, error) {
 
 // Adopt makes Write produce the files that a decision needs. It fails if the directory lacks the keys for that.
 func (p *Plan) Adopt(d *Decision) error {
-	p.servers, p.changes = d.servers, d.Changes
+	p.servers, p.changes, p.caUntil = d.servers, d.Changes, d.CAUntil
 	if slices.ContainsFunc(d.Changes, func(c Change) bool { return c.needsSecretsKey && !c.Fresh }) {
 		if err := p.checkShared(secretsFile); err != nil {
 			return err
@@ -106,8 +110,8 @@ func (p *Plan) Adopt(d *Decision) error {
 }
 
 func (p *Plan) writeChanges() error {
-	if len(p.changes) == 0 {
-		return nil
+	if err := p.writeRenewals(); err != nil || len(p.changes) == 0 {
+		return err
 	}
 	for _, c := range p.changes {
 		var err error
@@ -175,7 +179,7 @@ func (p *Plan) Uploads(c Change) (map[string][]byte, error) {
 	if c.needsSecretsKey && (sources[secretsFile] == "" || exists(p.path(secretsFile))) {
 		sources[secretsFile] = p.Dir // a new key is added only there
 	}
-	files := map[string][]byte{}
+	files := p.renewedFiles(c)
 	for name, source := range sources {
 		data, err := os.ReadFile(filepath.Join(source, name))
 		if err != nil {
@@ -194,7 +198,7 @@ func (p *Plan) Uploads(c Change) (map[string][]byte, error) {
 func (p *Plan) UpdateCopy(c Change) error {
 	files := p.readCopy(c.Name)
 	edits := files.settings().edits(c.Host, c.servers, c.needsSecretsKey)
-	if files.Config == "" || len(edits) == 0 || c.keptAddress {
+	if files.Config == "" || len(edits) == 0 || c.keptAddress || c.Minimal {
 		return nil
 	}
 	if c.needsSecretsKey && !exists(p.path(string(c.Name), secretsFile)) {

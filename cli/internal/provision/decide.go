@@ -2,6 +2,7 @@ package provision
 
 import (
 	"cmp"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"maps"
@@ -30,11 +31,13 @@ func Decide(s Situation) (*Decision, error) {
 	}
 	switch {
 	case d.Members != nil:
+		d.leaveOutRevoked()
 		d.followCluster()
 	case d.result.Partial:
 		if err := d.followFiles(); err != nil {
 			return nil, err
 		}
+		d.leaveOutRevoked()
 	case slices.ContainsFunc(d.Hosts, Inspected.installed):
 		return nil, fmt.Errorf("the hosts already have a cluster with the CA in %s, but that directory lacks %s; "+
 			"restore it, or copy cluster.servers from a node's config file into it", d.dir, serversFile)
@@ -44,10 +47,24 @@ func Decide(s Situation) (*Decision, error) {
 	default:
 		d.servers, d.promotes = founders(d.listed()), d.AsServers
 	}
+	d.planRenewals()
+	if d.endsExpiry() {
+		d.planMinimalChanges()
+	} else if err := d.planChanges(); err != nil {
+		return nil, err
+	}
+	d.warnOfRenewals(s.Hosts)
+	return &d.result, nil
+}
+
+func (d *decider) planChanges() error {
 	for _, h := range d.Hosts {
+		if d.awaitsRenewal(h) {
+			continue
+		}
 		c, err := d.change(h)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", h.Name, err)
+			return fmt.Errorf("%s: %w", h.Name, err)
 		}
 		d.result.Changes = append(d.result.Changes, c)
 	}
@@ -55,7 +72,7 @@ func Decide(s Situation) (*Decision, error) {
 	if !d.result.Partial {
 		d.warnOfServerCount()
 	}
-	return &d.result, nil
+	return nil
 }
 
 type decider struct {
@@ -64,6 +81,8 @@ type decider struct {
 	promotes      bool
 	missingServer sup.NodeName // one that is down and not listed
 	keptAddress   map[sup.NodeName]bool
+	ca            *x509.Certificate // the directory's, with its date after the changes; nil if it has none yet
+	renewals      map[sup.NodeName]Renewal
 	result        Decision
 }
 
@@ -308,7 +327,7 @@ func (d *decider) serversFor(name sup.NodeName, current []server) []server {
 
 func (d *decider) change(h Inspected) (Change, error) {
 	m, member := d.Members[h.Name]
-	c := Change{Node: Node{Host: h.Host}, Fresh: !h.installed(), keptAddress: d.keptAddress[h.Name]}
+	c := Change{Node: Node{Host: h.Host}, Fresh: !h.installed(), Renewal: d.renewals[h.Name], keptAddress: d.keptAddress[h.Name]}
 	isServer := addrOf(d.servers, h.Name) != ""
 	c.Server = isServer || d.AsServers && !d.result.Partial
 	isVoter := m.Server && !m.Joining || d.Members == nil && isServer
@@ -326,6 +345,9 @@ func (d *decider) change(h Inspected) (Change, error) {
 		d.warn("%s gets its files from the directory %s, without any edits that were made only on its former host", h.Name, d.dir)
 	}
 	if err := d.planFiles(&c); err != nil {
+		return c, err
+	}
+	if err := d.checkNewCertificate(c, h); err != nil {
 		return c, err
 	}
 	if !c.Fresh && len(c.edits) > 0 && h.UnknownKey != "" {
@@ -402,7 +424,7 @@ func (d *decider) planFiles(c *Change) (err error) {
 	c.servers = d.serversFor(c.Name, files.settings().Cluster.Servers)
 	if files.Config == "" {
 		containers := slices.ContainsFunc(d.servers, func(s server) bool { return d.files(s.Name).settings().allowsAnyImage() })
-		files.Config = string(nodeConfig(c.Node, c.servers, *cmp.Or(d.Containers, &containers)))
+		files.Config = string(nodeConfig(c.Node, c.servers, sharedSettings{*cmp.Or(d.Containers, &containers), d.hasSmallHistory()}))
 	}
 	if c.Fresh && !c.Server { // the directory may be that of a former server
 		files.Config = withoutBlock(files.Config, "secrets")
@@ -415,14 +437,39 @@ func (d *decider) planFiles(c *Change) (err error) {
 	c.edits = current.edits(c.Host, c.servers, c.needsSecretsKey)
 	c.config, err = applyEdits(files.Config, c.edits)
 
-	certified := files.addresses()
-	lacksAddress := slices.ContainsFunc(c.addresses(), func(addr string) bool { return !slices.Contains(certified, addr) })
-	mayBeRevoked := c.Fresh && d.Members != nil && d.hasCAKey
-	if lacksAddress || mayBeRevoked {
+	if h, _ := d.host(c.Name); d.needsNewKey(h) {
 		previous := current.host().Address
-		c.Certify = append(c.addresses(), slices.DeleteFunc(certified, func(addr string) bool { return addr == previous })...)
+		c.Certify = append(c.addresses(), slices.DeleteFunc(files.addresses(), func(addr string) bool { return addr == previous })...)
 	}
 	return err
+}
+
+// needsNewKey reports whether a host gets a new key and certificate, rather than keeping or copying the existing ones.
+func (d *decider) needsNewKey(h Inspected) bool {
+	files := d.files(h.Name)
+	certified := files.addresses()
+	if slices.ContainsFunc(h.Host.addresses(), func(addr string) bool { return !slices.Contains(certified, addr) }) {
+		return true
+	}
+	if h.installed() || !d.hasCAKey {
+		return false
+	}
+	mayBeRevoked := d.Members != nil || d.isRevoked(files.Certificate)
+	return mayBeRevoked || d.ca != nil && isDue(files.Certificate, d.clock(h))
+}
+
+// hasSmallHistory reports whether new config files set event_history. Only the servers of a new cluster decide that.
+func (d *decider) hasSmallHistory() bool {
+	if d.Members != nil {
+		return d.EventHistory == int64(smallHistory)
+	}
+	return slices.ContainsFunc(d.servers, func(s server) bool {
+		if d.result.Partial {
+			return d.files(s.Name).settings().hasSmallHistory()
+		}
+		h, _ := d.host(s.Name)
+		return h.Memory > 0 && h.Memory < smallServer
+	})
 }
 
 func (d *decider) planPrograms(c *Change, h Inspected) error {

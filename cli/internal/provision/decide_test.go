@@ -24,7 +24,7 @@ func situation(t *testing.T, servers, agents int, line string) Situation {
 	}
 	for i, h := range nodes {
 		s.Members[h.Name] = Member{Addr: h.NodeAddr(), Up: true, Server: i < servers}
-		config := nodeConfig(Node{Host: h, Server: i < servers}, s.lastServers, false)
+		config := nodeConfig(Node{Host: h, Server: i < servers}, s.lastServers, sharedSettings{})
 		s.copies[h.Name] = Files{string(config), &x509.Certificate{DNSNames: h.certified()}}
 	}
 	for arg := range strings.FieldsSeq(line) {
@@ -221,7 +221,7 @@ func TestDecide(t *testing.T) {
 		{"no answer: emptied founder lists only itself", 3, 0, three, func(s *Situation) {
 			silent(s)
 			h := &s.Hosts[0]
-			h.Config = string(nodeConfig(Node{Host: h.Host, Server: true}, s.lastServers[:1], false))
+			h.Config = string(nodeConfig(Node{Host: h.Host, Server: true}, s.lastServers[:1], sharedSettings{}))
 			h.HasData, h.Running = false, false
 		}},
 

@@ -1,8 +1,10 @@
 package provision
 
 import (
+	"crypto/x509"
 	"errors"
 	"strings"
+	"time"
 
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -26,11 +28,22 @@ type Situation struct {
 	AsServers  bool
 	Containers *bool // nil lets new hosts follow the servers
 
+	Now          time.Time     // on this machine
+	Revoked      []sup.Revoked // as far as the cluster or the listed hosts tell
+	EventHistory int64         // the cluster's setting, if it answers
+	// Expiring has an entry for each member that has listed its problems: whether a certificate is among them.
+	Expiring   map[sup.NodeName]bool
+	HasRenewed bool // an earlier round of this run has installed certificates
+
 	dir         string
 	lastServers []server // from the directory, which has none for a new cluster; ignored if the cluster answers
 	copies      map[sup.NodeName]Files
 	hasCAKey    bool
 	logins      []string // the paths of the directory's login files, which show that nodes have run with its keys
+
+	cas     []*x509.Certificate                // those in the directory's ca.pem; the first belongs to the key
+	caErr   error                              // why the directory cannot sign certificates
+	renewed map[sup.NodeName]*x509.Certificate // for each listed host, the directory's certificate that expires last
 }
 
 // Decision is the result of Decide.
@@ -42,6 +55,10 @@ type Decision struct {
 	Warnings []string
 	// Witnesses are some members that are up and not listed. They can test the new address of a node.
 	Witnesses []sup.NodeName
+	// CAUntil is the date to which the directory's CA is renewed before all other steps, or zero.
+	CAUntil time.Time
+	// Revoked are the listed hosts that get no change, because their certificates are revoked.
+	Revoked []sup.NodeName
 
 	servers []server // for the directory
 }
@@ -56,13 +73,16 @@ type Change struct {
 	InstallProgram bool
 	Fresh          bool     // copy all files of the node
 	Certify        []string // issue a certificate for these addresses
-	Forget         bool     // remove the record of the lost agent of this name
+	Renewal        Renewal
+	Forget         bool // remove the record of the lost agent of this name
 	Start          bool
 	Restart        bool // which restarts or moves the node's children
 	InTurn         bool // the node is up, so its restart must not overlap with another
 	Reload         bool // restart in place
 	Readmit        bool // replace the server of this name if the node lacks its data
 	Promote        bool
+	// Minimal means that the change has at most a Renewal and a Start, until the cluster can be asked again.
+	Minimal bool
 
 	config          string
 	edits           []edit // that lead to config
@@ -70,6 +90,21 @@ type Change struct {
 	needsSecretsKey bool
 	keptAddress     bool // see keepEditedAddress
 }
+
+// Renewal holds the steps that replace certificates on a host. They need no key there, and no restart.
+type Renewal struct {
+	CA bool // put the directory's CA certificate into the host's ca.pem
+
+	// At most one of these two is set.
+	copied *x509.Certificate // install this certificate from the directory
+	until  time.Time         // sign the host's certificate again, with this end
+
+	caFile, certificateFile []byte // as they are on the host
+	certificate             *x509.Certificate
+}
+
+// Any reports whether the host gets a certificate.
+func (r Renewal) Any() bool { return r.CA || r.copied != nil || !r.until.IsZero() }
 
 // String lists the steps.
 func (c Change) String() string {
@@ -86,7 +121,10 @@ func (c Change) String() string {
 	add(c.InstallProgram, "install supnode")
 	add(c.Fresh, "copy its files to /etc/supnode")
 	add(c.Fresh && c.Containers, "let it run containers as root")
+	add(c.Renewal.CA, "install the renewed CA certificate")
 	add(!c.Fresh && c.Certify != nil, "issue a new certificate")
+	add(c.Renewal.copied != nil, "install its renewed certificate")
+	add(!c.Renewal.until.IsZero(), "renew its certificate until "+day(c.Renewal.until))
 	add(!c.Fresh && len(settings) > 0, "set "+strings.Join(settings, " and "))
 	add(c.Forget, "replace the lost agent")
 	add(c.Start, "start the node")

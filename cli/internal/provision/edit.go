@@ -19,11 +19,17 @@ type settings struct {
 		Name    sup.NodeName
 		DataDir string `json:"data_dir"`
 	}
-	Cluster struct{ Servers []server }
-	RPC     struct{ Listen, Advertise string }
-	Admin   struct{ Listen, Socket string }
-	Exec    struct{ Containers struct{ Images []string } }
-	Routes  struct {
+	Cluster struct {
+		Servers      []server
+		EventHistory any `json:"event_history"`
+	}
+	RPC struct {
+		Listen, Advertise string
+		TLS               struct{ CA, Cert string }
+	}
+	Admin  struct{ Listen, Socket string }
+	Exec   struct{ Containers struct{ Images []string } }
+	Routes struct {
 		HTTPS string
 		ACME  any
 	}
@@ -36,6 +42,8 @@ func (s settings) runsContainers() bool { return len(s.Exec.Containers.Images) >
 
 // allowsAnyImage is false for a narrower list, which is the user's own edit that an added host must not widen.
 func (s settings) allowsAnyImage() bool { return slices.Contains(s.Exec.Containers.Images, "**") }
+
+func (s settings) hasSmallHistory() bool { return s.Cluster.EventHistory == smallHistory.String() }
 
 // host returns the address that the node advertises.
 func (s settings) host() Host {

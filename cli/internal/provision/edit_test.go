@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/supnode/supnode/test/expect"
 )
@@ -50,9 +51,10 @@ func TestReleasedAgentIsMovedAndPromoted(t *testing.T) {
 			expect.NoError(t, err)
 			running := situation(t, 1, 1, "n2=10.0.0.9:7200 n3=10.0.0.3")
 			running.Hosts[0].Files = p.readCopy("n2")
+			running.Hosts[0].CAFile = []byte(p.CA())
 			s, err := p.Situation(running.Hosts)
 			expect.NoError(t, err)
-			s.Members, s.AsServers = running.Members, true
+			s.Members, s.AsServers, s.Now = running.Members, true, time.Now()
 
 			d, err := Decide(s)
 			expect.NoError(t, err)

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 )
 
 // The programs that supnode needs are at least this recent.
@@ -18,10 +19,18 @@ var (
 // unavailable is the version of a program that a host neither has nor can install.
 const unavailable = "none"
 
+// LostDirectoryAdvice belongs in each refusal that keeps init from creating a second cluster.
+const LostDirectoryAdvice = "If the cluster's directory is elsewhere, pass it with --dir. " +
+	"If it is lost, rebuild it as in docs/operating/certificates.md."
+
 // Inspected is a host with the facts that init has found there.
 type Inspected struct {
 	Host
 	Files // from /etc/supnode; the certificate is nil unless the cluster's CA has issued it
+
+	CAFile, CertificateFile []byte        // the text of those files in /etc/supnode
+	Skew                    time.Duration // by which its clock is ahead of this machine's
+	Memory                  int64         // in bytes; 0 if unknown
 
 	Machine    string   // equal for two addresses of one host
 	IPs        []string // those of its interfaces and of its login; empty if unknown
@@ -65,7 +74,8 @@ func (h Inspected) check() error {
 		}
 		current = h.settings().host()
 	} else if h.HasData || h.HasCertificates && h.Certificate == nil {
-		return errors.New("the host has the keys or data of another node; pass the --dir of its cluster, or see docs/guides/remove.md")
+		return errors.New("the host has the keys or data of a node that this directory does not know. " + LostDirectoryAdvice +
+			" To reuse the host for another cluster, see docs/guides/remove.md")
 	}
 	for _, port := range []int{h.Port, h.AdminPort()} {
 		if current.Port != h.Port && slices.Contains(h.BusyPorts, port) {

@@ -7,6 +7,7 @@ package provision
 
 import (
 	"crypto/rand"
+	"crypto/x509"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -17,8 +18,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/supnode/supnode/internal/bundle"
+	"github.com/supnode/supnode/internal/certfile"
 	"github.com/supnode/supnode/internal/durable"
 	"github.com/supnode/supnode/internal/yamlfile"
 	"github.com/supnode/supnode/rpc"
@@ -58,7 +61,13 @@ type Plan struct {
 	Existing   []Host // requested hosts that have one
 	Containers bool   // added nodes may run containers; NewPlan takes it from the initial servers
 	servers    []server
-	changes    []Change // see Adopt
+
+	smallHistory bool // NewPlan takes it from the initial servers too
+
+	changes []Change  // see Adopt
+	caUntil time.Time // see Decision.CAUntil
+	// renewed holds the certificates that Write has signed for the keys on the hosts.
+	renewed map[sup.NodeName]*x509.Certificate
 }
 
 // Open returns a plan that adds nothing to the directory dir, which need not exist.
@@ -98,6 +107,7 @@ func NewPlan(dir string, hosts []Host, asServers bool) (*Plan, error) {
 		p.servers = founders(hosts)
 	}
 	p.Containers = slices.ContainsFunc(p.servers, func(s server) bool { return copies[s.Name].settings().allowsAnyImage() })
+	p.smallHistory = slices.ContainsFunc(p.servers, func(s server) bool { return copies[s.Name].settings().hasSmallHistory() })
 	for _, h := range hosts {
 		for _, o := range known {
 			if o.Name == h.Name && o.Address != "" && o.NodeAddr() != h.NodeAddr() {
@@ -224,7 +234,7 @@ func (p *Plan) Write(newToken func() string, tokenEntry func(token string) strin
 		}
 	}
 	for _, n := range p.Added {
-		if err := p.writeNode(n, nodeConfig(n, p.servers, p.Containers)); err != nil {
+		if err := p.writeNode(n, nodeConfig(n, p.servers, sharedSettings{p.Containers, p.smallHistory})); err != nil {
 			return fmt.Errorf("write the files of %s: %w", n.Name, err)
 		}
 	}
@@ -347,8 +357,8 @@ func (p *Plan) CA() string {
 
 // SignedBy reports whether a PEM certificate has the key of the cluster's CA, as a renewed one does.
 func (p *Plan) SignedBy(ca string) bool {
-	given, own := parseCertificates([]byte(ca)), readCertificates(p.path(rpc.CAFile))
-	return len(given) > 0 && len(own) > 0 && slices.Equal(given[0].RawSubjectPublicKeyInfo, own[0].RawSubjectPublicKeyInfo)
+	given, own := certfile.Parse([]byte(ca)), certfile.Read(p.path(rpc.CAFile))
+	return len(given) > 0 && len(own) > 0 && certfile.SameKey(given[0], own[0])
 }
 
 // NodeHasRun reports whether a config file belongs to a node that has run on this machine. The file

@@ -73,7 +73,7 @@ func TestAddedHostInheritsContainers(t *testing.T) {
 	for images, want := range map[string]bool{`"**"`: true, `"docker.io/library/*"`: false, "": false} {
 		dir := t.TempDir()
 		mustInit(t, dir, "n1=10.0.0.1", false)
-		config := nodeConfig(Node{Host: Host{Name: "n1", Address: "10.0.0.1", Port: defaultPort}}, nil, images != "")
+		config := nodeConfig(Node{Host: Host{Name: "n1", Address: "10.0.0.1", Port: defaultPort}}, nil, sharedSettings{containers: images != ""})
 		if err := os.WriteFile(filepath.Join(dir, "n1", ConfigFile), []byte(strings.Replace(string(config), `"**"`, images, 1)), 0o644); err != nil {
 			t.Fatal(err)
 		}

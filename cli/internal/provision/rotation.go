@@ -3,13 +3,13 @@ package provision
 import (
 	"bytes"
 	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/supnode/supnode/internal/certfile"
 	"github.com/supnode/supnode/rpc"
 )
 
@@ -22,7 +22,7 @@ type Connection struct {
 // CheckNotReplaced returns an error if there is evidence that the CA in dir has been replaced: dir holds
 // a certificate from a newer CA, or the saved connections trust only a newer CA for its servers.
 func CheckNotReplaced(dir string, saved map[string]Connection) error {
-	cas := readCertificates(filepath.Join(dir, rpc.CAFile))
+	cas := certfile.Read(filepath.Join(dir, rpc.CAFile))
 	if len(cas) == 0 {
 		return nil
 	}
@@ -46,13 +46,13 @@ func CheckNotReplaced(dir string, saved map[string]Connection) error {
 		}
 	}
 	for _, file := range files {
-		if slices.ContainsFunc(readCertificates(filepath.Join(dir, file)), isNewer) {
+		if slices.ContainsFunc(certfile.Read(filepath.Join(dir, file)), isNewer) {
 			return replaced(filepath.Join(dir, file) + " comes from a newer CA")
 		}
 	}
 	var evidence error
 	for name, c := range saved {
-		trusted := parseCertificates([]byte(c.CA))
+		trusted := certfile.Parse([]byte(c.CA))
 		switch newer := slices.ContainsFunc(trusted, isNewer); {
 		case !newer && slices.ContainsFunc(trusted, func(o *x509.Certificate) bool { return o.CheckSignatureFrom(ca) == nil }):
 			return nil // the other connections may be those of another cluster at the same addresses
@@ -61,19 +61,4 @@ func CheckNotReplaced(dir string, saved map[string]Connection) error {
 		}
 	}
 	return evidence
-}
-
-func readCertificates(path string) []*x509.Certificate {
-	text, _ := os.ReadFile(path) // a missing file is no evidence
-	return parseCertificates(text)
-}
-
-// parseCertificates returns the valid certificates in PEM text.
-func parseCertificates(text []byte) (all []*x509.Certificate) {
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
-			all = append(all, c)
-		}
-	}
-	return all
 }

@@ -57,6 +57,8 @@ inspect() {
   report machine "$(cat /proc/sys/kernel/random/boot_id)" "$(readlink /proc/self/ns/net)" # clones share /etc/machine-id
   report_file config $etc/supnode.yaml
   report_file certificate "$etc/$node.pem"
+  report_file ca $etc/ca.pem
+  sed -n 's/^MemTotal: *\([0-9]*\) kB/@memory_kib \1/p' /proc/meminfo
   # Other errors wait for update_files, because a new address, certificate or secrets key may correct them.
   $bin config check $etc/supnode.yaml 2>&1 | sed -n 's/^supnode: //; /: unknown key /s/^/@unknown_key /p'
   for fact in can_install packaged has_program has_certificates has_data running bootstrapping restart_pending edited_since_start; do
@@ -72,11 +74,14 @@ inspect() {
   [ -d /etc/pki/tls ] || [ -s /etc/ssl/certs/ca-certificates.crt ] || report missing ca-certificates
   report podman "$(version_of podman --version)"
   report restic "$(version_of restic version)"
+  report clock "$(date +%s)" # comes last, because the CLI compares it with its own clock when this ends
 }
 
-# members SOCKET reports the cluster's nodes if the host's node reaches a leader.
+# members SOCKET reports the cluster's nodes and revoked certificates if the host's node reaches a leader.
 members() {
-  if timeout 20 $bin nodes list --addr "unix:$1" -o json > nodes.json; then report_file nodes nodes.json; fi
+  timeout 20 $bin nodes list --addr "unix:$1" -o json > nodes.json || return 0
+  report_file nodes nodes.json
+  if timeout 20 $bin cluster show --addr "unix:$1" -o json > cluster.json; then report_file cluster cluster.json; fi
 }
 
 install_packages() {
@@ -105,7 +110,10 @@ install_programs() {
 }
 
 check_unchanged() {
-  [ ! -e $etc/supnode.yaml ] || same $etc/supnode.yaml inspected.yaml || fail "$etc/supnode.yaml has changed since it was inspected"
+  for file in inspected/*; do
+    current=$etc/${file#*/}
+    [ ! -e "$current" ] || same "$current" "$file" || fail "$current has changed since it was inspected"
+  done
 }
 
 # copy_files CONTAINERS sets up a new node.
@@ -138,11 +146,13 @@ update_files() {
     stage secrets.key "$node-key.pem"
     commit secrets.key
   fi
-  if [ -e "etc/$node.pem" ]; then
-    stage "$node-key.pem" "$node-key.pem"
-    stage "$node.pem" "$node.pem"
-    commit "$node-key.pem" "$node.pem"
-  fi
+  staged=
+  for file in ca.pem "$node-key.pem" "$node.pem"; do
+    [ -e "etc/$file" ] || continue
+    stage "$file" "$file"
+    staged="$staged $file"
+  done
+  commit $staged
   if [ -e etc/supnode.yaml ]; then
     stage supnode.yaml supnode.yaml
     $bin config check $etc/supnode.yaml.new || fail "the changed config file is invalid, so the node keeps its previous one"

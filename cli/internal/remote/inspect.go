@@ -13,8 +13,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/supnode/supnode/cli/internal/provision"
+	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -119,7 +121,9 @@ func (o Options) Inspect(ctx context.Context, plan *provision.Plan, hosts []prov
 		if err != nil {
 			return nil, nil, err
 		}
-		t.inspectedConfig = found.file("@config")
+		t.inspected = map[string][]byte{
+			provision.ConfigFile: found.file("@config"), rpc.CAFile: found.file("@ca"), string(t.Name) + ".pem": found.file("@certificate"),
+		}
 		all = append(all, t.facts(found, loginIPs[i]))
 	}
 	return targets, all, nil
@@ -129,7 +133,9 @@ func (t *Target) facts(found reports, loginIPs []string) provision.Inspected {
 	is := func(fact string) bool { return slices.Contains(found["@is"], fact) }
 	h := provision.Inspected{
 		Host:            t.Host,
-		Files:           provision.Files{Config: string(t.inspectedConfig), Certificate: t.plan.Issued(found.file("@certificate"))},
+		Files:           provision.Files{Config: string(found.file("@config")), Certificate: t.plan.Issued(found.file("@certificate"))},
+		CAFile:          found.file("@ca"),
+		CertificateFile: found.file("@certificate"),
 		Machine:         found.first("@machine"),
 		Unresolved:      found["@unresolved"],
 		UnknownKey:      found.first("@unknown_key"),
@@ -151,6 +157,12 @@ func (t *Target) facts(found reports, loginIPs []string) provision.Inspected {
 	if own := found["@ip"]; len(own) > 0 {
 		h.IPs = slices.Compact(slices.Sorted(slices.Values(append(own, loginIPs...))))
 	}
+	if seconds, err := strconv.ParseInt(found.first("@clock"), 10, 64); err == nil {
+		h.Skew = time.Until(time.Unix(seconds, 0))
+	}
+	if kib, err := strconv.ParseInt(found.first("@memory_kib"), 10, 64); err == nil {
+		h.Memory = kib << 10
+	}
 	for _, text := range found["@busy"] {
 		port, _ := strconv.Atoi(text)
 		h.BusyPorts = append(h.BusyPorts, port)
@@ -158,17 +170,24 @@ func (t *Target) facts(found reports, loginIPs []string) provision.Inspected {
 	return h
 }
 
-// Members asks the host's node for the members of its cluster. It returns none if the node reaches no leader.
-func (t *Target) Members(ctx context.Context) ([]sup.NodeInfo, error) {
+// Members asks the host's node for the members of its cluster and for the revoked certificates. It returns
+// neither if the node reaches no leader.
+func (t *Target) Members(ctx context.Context) ([]sup.NodeInfo, []sup.Revoked, error) {
 	found, err := t.run(ctx, "members "+provision.AdminSocket, nil)
 	if err != nil || found["@nodes"] == nil {
-		return nil, err
+		return nil, nil, err
 	}
 	var list struct{ Nodes []sup.NodeInfo }
 	if err := json.Unmarshal(found.file("@nodes"), &list); err != nil {
-		return nil, fmt.Errorf("%s: read the output of supnode nodes list: %w", t, err)
+		return nil, nil, fmt.Errorf("%s: read the output of supnode nodes list: %w", t, err)
 	}
-	return list.Nodes, nil
+	var cluster struct{ Revoked []sup.Revoked }
+	if found["@cluster"] != nil {
+		if err := json.Unmarshal(found.file("@cluster"), &cluster); err != nil {
+			return nil, nil, fmt.Errorf("%s: read the output of supnode cluster show: %w", t, err)
+		}
+	}
+	return list.Nodes, cluster.Revoked, nil
 }
 
 // reports holds lines of output by their first word.

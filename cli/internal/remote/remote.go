@@ -52,11 +52,11 @@ type Target struct {
 	plan    *provision.Plan
 	options Options
 
-	user, destination           string // for ssh
-	savedUser, savedDestination string // from an earlier run
-	machine                     string // the output of uname -m
-	inspectedConfig             []byte
-	binary                      string // the file to install, if the host needs one
+	user, destination           string            // for ssh
+	savedUser, savedDestination string            // from an earlier run
+	machine                     string            // the output of uname -m
+	inspected                   map[string][]byte // the files in /etc/supnode on which the change is based, by name
+	binary                      string            // the file to install, if the host needs one
 	change                      provision.Change
 }
 
@@ -146,7 +146,10 @@ func (t *Target) Configure(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	files := map[string][]byte{"inspected.yaml": t.inspectedConfig}
+	files := map[string][]byte{}
+	for name, data := range t.inspected {
+		files["inspected/"+name] = data
+	}
 	for name, data := range uploads {
 		files["etc/"+name] = data
 	}
@@ -163,6 +166,9 @@ func (t *Target) Configure(ctx context.Context) error {
 
 // Start starts or restarts the node if that is needed, and remembers the login.
 func (t *Target) Start(ctx context.Context) error {
+	if t.change.Minimal && !t.change.Start { // the action would also complete an interrupted restart
+		return nil
+	}
 	if _, err := t.run(ctx, "start", nil); err != nil {
 		return err
 	}

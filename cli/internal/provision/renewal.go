@@ -1,0 +1,140 @@
+package provision
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/supnode/supnode/internal/certfile"
+	"github.com/supnode/supnode/internal/durable"
+	"github.com/supnode/supnode/rpc"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// certificatePaths returns the places of a node's certificate in the directory. tls renew changes the second, which
+// is a link to the first unless tls init has written it, or the directory was copied without its links.
+func (p *Plan) certificatePaths(name sup.NodeName) []string {
+	return []string{p.path(string(name), certificateFile(name)), p.path(certificateFile(name))}
+}
+
+// latestCertificate returns the directory's certificate of a node that expires last, or nil.
+func (p *Plan) latestCertificate(name sup.NodeName) (latest *x509.Certificate) {
+	for _, path := range p.certificatePaths(name) {
+		text, _ := os.ReadFile(path) // either may be missing
+		if c := p.Issued(text); c != nil && (latest == nil || c.NotAfter.After(latest.NotAfter)) {
+			latest = c
+		}
+	}
+	return latest
+}
+
+// writeRenewals signs the certificates of a decision, and updates the directory's copies of them.
+func (p *Plan) writeRenewals() error {
+	if !p.caUntil.IsZero() {
+		ca, err := p.extend(nil, p.caUntil)
+		if err == nil {
+			err = updateFile(p.path(rpc.CAFile), ca)
+		}
+		if err != nil {
+			return fmt.Errorf("renew the CA: %w", err)
+		}
+	}
+	p.renewed = map[sup.NodeName]*x509.Certificate{}
+	for _, c := range p.changes {
+		if err := p.writeRenewal(c.Name, c.Renewal); err != nil {
+			return fmt.Errorf("renew the certificate of %s: %w", c.Name, err)
+		}
+	}
+	return nil
+}
+
+func (p *Plan) writeRenewal(name sup.NodeName, r Renewal) error {
+	if ca := p.currentCA(); r.CA && ca != nil {
+		if err := updateFile(p.path(string(name), rpc.CAFile), ca); err != nil {
+			return err
+		}
+	}
+	if r.until.IsZero() {
+		return nil
+	}
+	renewed, err := p.extend(r.certificate, r.until)
+	if err != nil {
+		return err
+	}
+	p.renewed[name] = renewed
+	for _, path := range p.certificatePaths(name) {
+		if err := updateFile(path, renewed); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// extend signs a node's certificate again, or the CA's own if old is nil. Only its end and its serial number change.
+func (p *Plan) extend(old *x509.Certificate, until time.Time) (*x509.Certificate, error) {
+	ca, err := tls.LoadX509KeyPair(p.path(rpc.CAFile), p.path(rpc.CAKeyFile))
+	if err != nil {
+		return nil, err
+	}
+	template := *cmp.Or(old, ca.Leaf)
+	template.NotAfter = until
+	template.SerialNumber, template.SignatureAlgorithm = nil, x509.UnknownSignatureAlgorithm // CreateCertificate chooses both
+	der, err := x509.CreateCertificate(rand.Reader, &template, ca.Leaf, template.PublicKey, ca.PrivateKey)
+	if err != nil {
+		return nil, err
+	}
+	return x509.ParseCertificate(der)
+}
+
+// updateFile applies certfile.WithRenewed to a file, which may be missing or a link.
+func updateFile(path string, next *x509.Certificate) error {
+	path, err := filepath.EvalSymlinks(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	renewed := certfile.WithRenewed(text, next)
+	if bytes.Equal(renewed, text) {
+		return nil
+	}
+	return errors.Join(durable.WriteFile(path, renewed), os.Chmod(path, 0o644))
+}
+
+// currentCA returns the certificate of the CA whose key belongs in the directory, or nil.
+func (p *Plan) currentCA() *x509.Certificate {
+	return cmp.Or(certfile.Read(p.path(rpc.CAFile))...)
+}
+
+// WithCurrentCA returns the PEM text of a context with the directory's CA certificate in place of its earlier
+// versions, unless that certificate is not valid on this machine.
+func (p *Plan) WithCurrentCA(text string) string {
+	if ca := p.currentCA(); ca != nil && certfile.IsValid(ca, time.Now()) {
+		return string(certfile.WithRenewed([]byte(text), ca))
+	}
+	return text
+}
+
+// renewedFiles returns the host's own files with the certificates of a change's renewal, by name.
+func (p *Plan) renewedFiles(c Change) map[string][]byte {
+	files, r := map[string][]byte{}, c.Renewal
+	if ca := p.currentCA(); r.CA && ca != nil {
+		files[rpc.CAFile] = certfile.WithRenewed(r.caFile, ca)
+	}
+	if next := cmp.Or(r.copied, p.renewed[c.Name]); next != nil {
+		files[certificateFile(c.Name)] = certfile.Replace(r.certificateFile, next, r.certificate.Equal)
+	}
+	return files
+}

@@ -1,0 +1,73 @@
+// Package certfile reads and compares X.509 certificates, and replaces them in PEM text.
+package certfile
+
+import (
+	"bytes"
+	"crypto/x509"
+	"encoding/pem"
+	"os"
+	"slices"
+	"time"
+)
+
+// Read returns the valid certificates in a PEM file, and none if it cannot be read.
+func Read(path string) []*x509.Certificate {
+	text, _ := os.ReadFile(path)
+	return Parse(text)
+}
+
+// Parse returns the valid certificates in PEM text.
+func Parse(text []byte) (all []*x509.Certificate) {
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+// Replace returns PEM text in which next takes the place of each certificate that is outdated.
+// The rest of the text stays as it is.
+func Replace(text []byte, next *x509.Certificate, outdated func(*x509.Certificate) bool) (result []byte) {
+	for {
+		block, rest := pem.Decode(text)
+		if block == nil {
+			return append(result, text...)
+		}
+		part := text[:len(text)-len(rest)] // the block, and the text before it
+		if c, err := x509.ParseCertificate(block.Bytes); err == nil && outdated(c) {
+			before := part[:bytes.LastIndex(part, []byte("-----BEGIN "))]
+			part = slices.Concat(before, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: next.Raw}))
+		}
+		result, text = append(result, part...), rest
+	}
+}
+
+// WithRenewed returns PEM text in which next takes the place of its own earlier versions. It adds and removes
+// no certificate, so it cannot undo a step in the replacement of a CA.
+func WithRenewed(text []byte, next *x509.Certificate) []byte {
+	return Replace(text, next, func(c *x509.Certificate) bool { return Renews(next, c) })
+}
+
+// Renews reports whether next is a version of c that expires later.
+func Renews(next, c *x509.Certificate) bool {
+	return SameKey(next, c) && bytes.Equal(next.RawSubject, c.RawSubject) && next.NotAfter.After(c.NotAfter)
+}
+
+// SameKey reports whether two certificates have the same public key.
+func SameKey(a, b *x509.Certificate) bool {
+	return bytes.Equal(a.RawSubjectPublicKeyInfo, b.RawSubjectPublicKeyInfo)
+}
+
+// IssuerOf returns the CA among cas that has signed c, or nil.
+func IssuerOf(c *x509.Certificate, cas []*x509.Certificate) *x509.Certificate {
+	if i := slices.IndexFunc(cas, func(ca *x509.Certificate) bool { return c.CheckSignatureFrom(ca) == nil }); i >= 0 {
+		return cas[i]
+	}
+	return nil
+}
+
+// IsValid reports whether a time lies between the dates of a certificate.
+func IsValid(c *x509.Certificate, now time.Time) bool {
+	return !now.Before(c.NotBefore) && !now.After(c.NotAfter)
+}
