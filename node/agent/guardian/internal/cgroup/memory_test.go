@@ -11,6 +11,7 @@ import (
 	"testing/fstest"
 	"time"
 
+	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/property"
 	"pgregory.net/rapid"
 )
@@ -20,8 +21,7 @@ const mib = 1 << 20
 // capRig has a reserve of 50 MiB. Its sizes are in MiB.
 type capRig struct {
 	memoryCap
-	now       time.Time
-	swappable int64
+	now time.Time
 }
 
 func newCapRig() *capRig {
@@ -31,7 +31,7 @@ func newCapRig() *capRig {
 // hold keeps the memory constant for d, and returns the cap.
 func (r *capRig) hold(d time.Duration, room, need, ooms int64) int64 {
 	for end := r.now.Add(d); r.now.Before(end); r.now = r.now.Add(adjustInterval) {
-		r.update(memory{room: room * mib, need: need * mib, ooms: ooms, swappable: r.swappable * mib}, r.now)
+		r.update(memory{room: room * mib, need: need * mib, ooms: ooms}, r.now)
 	}
 	return r.bytes / mib
 }
@@ -64,18 +64,22 @@ func TestCapFollowsTheHostButKillsNothing(t *testing.T) {
 	}
 }
 
-func TestCapYieldsOnlyWhatOtherProgramsCanSwap(t *testing.T) {
-	for _, c := range []struct{ swappable, cap int64 }{{0, 750}, {200, 950}} {
-		r := newCapRig()
-		for kills := range int64(2) {
-			r.swappable = c.swappable
-			if got := r.hold(time.Minute, 800, 700, kills); got != 750 {
-				t.Errorf("%d kills have changed the cap to %d MiB", kills, got)
-			}
-		}
-		r.swappable = 200 // the kill has freed the swap of a leak
-		if got := r.hold(time.Minute, 800, 0, 2); got != c.cap {
-			t.Errorf("with %d MiB that could be swapped, the cap is %d", c.swappable, got)
+func TestOnlyCommandsThatCannotUseTheSwapLeaveTheCap(t *testing.T) {
+	const outside, capped = "/node", "/node/commands"
+	for _, c := range []struct {
+		limits  sup.Limits
+		swapKiB int
+		want    string
+	}{
+		{sup.Limits{Memory: 64 * mib}, 1024, outside},
+		{sup.Limits{Memory: 64 * mib}, 0, capped},
+		{sup.Limits{CPUs: 1, PIDs: 10}, 1024, capped},
+		{sup.Limits{}, 1024, capped},
+	} {
+		root := fstest.MapFS{"proc/meminfo": {Data: fmt.Appendf(nil, "SwapTotal: %d kB\nSwapFree: 0 kB\n", c.swapKiB)}}
+		tree := &Tree{dir: outside, capped: capped}
+		if got := tree.parentFor(c.limits, root); got != c.want {
+			t.Errorf("with %d KiB of swap, parentFor(%+v) = %s, want %s", c.swapKiB, c.limits, got, c.want)
 		}
 	}
 }
@@ -122,15 +126,25 @@ func TestCapNeverFallsBelowTheNeedNorFollowsIt(t *testing.T) {
 
 func TestRoomOfTheCommands(t *testing.T) {
 	const meminfo = "MemTotal: 1024000 kB\nMemFree: 102400 kB\nMemAvailable: 409600 kB\nActive: %d kB\nSwapTotal: 204800 kB\n"
+	hugePages := func(mountOptions string) map[string]string {
+		return map[string]string{
+			"proc/meminfo":        fmt.Sprintf(meminfo, 900000) + "Hugetlb: 1253376 kB\n",
+			"proc/self/mountinfo": "35 24 0:30 / /sys/fs/cgroup rw - cgroup2 cgroup2 " + mountOptions + "\n",
+			"sys/kernel/mm/hugepages/hugepages-2048kB/free_hugepages":    "50\n",
+			"sys/kernel/mm/hugepages/hugepages-1048576kB/free_hugepages": "1\n",
+		}
+	}
 	for name, c := range map[string]struct {
 		files map[string]string
 		room  int64
 	}{
-		"a host":              {nil, 600},
-		"a limit on the unit": {map[string]string{"unit/memory.max": fmt.Sprint(500 * mib), "unit/memory.current": fmt.Sprint(260 * mib)}, 440},
-		"the cache of ZFS":    {map[string]string{"proc/meminfo": fmt.Sprintf(meminfo, 614400)}, 900},
-		"the pool of zram":    {map[string]string{"proc/meminfo": fmt.Sprintf(meminfo, 614400), "proc/vmstat": fmt.Sprint("nr_zspages ", 300*mib/os.Getpagesize())}, 600},
-		"no swap for cgroups": {map[string]string{"proc/sys/vm/swappiness": "0\n"}, 800},
+		"a host":               {nil, 600},
+		"a limit on the unit":  {map[string]string{"unit/memory.max": fmt.Sprint(500 * mib), "unit/memory.current": fmt.Sprint(260 * mib)}, 440},
+		"the cache of ZFS":     {map[string]string{"proc/meminfo": fmt.Sprintf(meminfo, 614400)}, 900},
+		"the pool of zram":     {map[string]string{"proc/meminfo": fmt.Sprintf(meminfo, 614400), "proc/vmstat": fmt.Sprint("nr_zspages ", 300*mib/os.Getpagesize())}, 600},
+		"no swap for cgroups":  {map[string]string{"proc/sys/vm/swappiness": "0\n"}, 800},
+		"charged huge pages":   {hugePages("rw,nsdelegate,memory_hugetlb_accounting"), 600 + 100 + 1024},
+		"uncharged huge pages": {hugePages("rw,nsdelegate"), 600},
 	} {
 		files := map[string]string{
 			"proc/meminfo": fmt.Sprintf(meminfo, 900000), "unit/memory.max": "max\n",

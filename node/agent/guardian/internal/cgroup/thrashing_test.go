@@ -4,6 +4,7 @@ package cgroup
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -154,6 +155,16 @@ func TestCapStaysRaisedWhileTheVictimExits(t *testing.T) {
 		if got, _ := readNumber(os.DirFS(r.tree.capped), "memory.max"); got != step.want {
 			t.Errorf("the cap is %d while the commands hold %d, want %d", got, step.held, step.want)
 		}
+	}
+}
+
+func TestCapIsLoweredToJustAboveTheNeed(t *testing.T) {
+	r := newThrashingRig(t)
+	r.tree.writtenCap = 2 * thrashingCap
+	const held = thrashingCap - headroom
+	r.tree.adjust(&memoryCap{bytes: math.MaxInt64}, memory{room: held, need: held, held: held})
+	if got, _ := readNumber(os.DirFS(r.tree.capped), "memory.max"); got != thrashingCap {
+		t.Errorf("the cap is %d while the commands hold %d, want %d", got, held, thrashingCap)
 	}
 }
 
