@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// envImage names the directory that mkimage wrote.
-	envImage = "SUPNODE_TEST_IMAGE"
-	// envGuest is set in the guest, whose tests change the machine. Its value is the guest's size.
+	// envImage names the directory that mkimage wrote, and envRuntimesImage the one that it wrote with --runtimes.
+	envImage, envRuntimesImage = "SUPNODE_TEST_IMAGE", "SUPNODE_TEST_RUNTIMES_IMAGE"
+	// envGuest is set in the guest, whose tests change the machine. Its value is the guest's name.
 	envGuest = "SUPNODE_TEST_IN_GUEST"
 )
 
@@ -29,26 +29,38 @@ var (
 	accelerator = flag.String("guest.accel", "tcg", "QEMU's accelerator; kvm is faster where it works")
 )
 
-// A size is the memory of a guest, in MiB.
-type size string
-
-const (
-	usual size = "1024"
-	// small also has the disk of a cheap virtual machine.
-	small size = "512"
-)
-
-func TestInGuest(t *testing.T) { boot(t, usual, "") }
-
-func TestInSmallGuest(t *testing.T) {
-	boot(t, small, ",throttling.iops-total=1000,throttling.bps-total=131072000")
+// A guestKind describes an emulated machine.
+type guestKind struct {
+	name       string
+	imageVar   string // the environment variable that names its image
+	memory     int    // in MiB
+	processors int
+	iops       int // 0 for a disk without a limit
 }
 
-// boot runs the tests of this package in a guest, whose disk gets further options.
-func boot(t *testing.T, memory size, diskOptions string) {
-	image := os.Getenv(envImage)
+var (
+	usual    = guestKind{name: "usual", imageVar: envImage, memory: 1024, processors: 1}
+	small    = guestKind{name: "small", imageVar: envImage, memory: 512, processors: 1, iops: 1000}
+	runtimes = guestKind{name: "runtimes", imageVar: envRuntimesImage, memory: 1024, processors: 2, iops: 3000}
+)
+
+func TestInGuest(t *testing.T)             { boot(t, usual) }
+func TestInSmallGuest(t *testing.T)        { boot(t, small) }
+func TestInGuestWithRuntimes(t *testing.T) { boot(t, runtimes) }
+
+// diskOptions returns QEMU's options for the disk of a cheap virtual machine, or "".
+func (k guestKind) diskOptions() string {
+	if k.iops == 0 {
+		return ""
+	}
+	return fmt.Sprintf(",throttling.iops-total=%d,throttling.bps-total=%d", k.iops, 125*mib)
+}
+
+// boot runs the tests of this package in a guest.
+func boot(t *testing.T, kind guestKind) {
+	image := os.Getenv(kind.imageVar)
 	if image == "" {
-		t.Skipf("needs a guest: run test/systemd/mkimage DIR and set %s=DIR", envImage)
+		t.Skipf("needs a guest: build it with test/systemd/mkimage, and set %s to its directory", kind.imageVar)
 	}
 	qemu, err := exec.LookPath("qemu-system-x86_64")
 	if err != nil {
@@ -56,7 +68,7 @@ func boot(t *testing.T, memory size, diskOptions string) {
 	}
 	dir := t.TempDir()
 	script := fmt.Sprintf("#!/bin/sh\ndpkg -i supnode.deb && cp tests %s && %s=%s ./tests -test.v -test.count %d -test.run '%s'\n",
-		loadProgram, envGuest, memory, *guestCount, *guestRun)
+		loadProgram, envGuest, kind.name, *guestCount, *guestRun)
 	if err := os.WriteFile(filepath.Join(dir, "run"), []byte(script), 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -67,11 +79,12 @@ func boot(t *testing.T, memory size, diskOptions string) {
 		cd "$1" && tar cf payload.tar run tests supnode.deb`, dir, *guestPackage)
 
 	console := filepath.Join(dir, "console")
-	guest := exec.CommandContext(t.Context(), qemu, "-accel", *accelerator, "-m", string(memory),
+	guest := exec.CommandContext(t.Context(), qemu, "-accel", *accelerator,
+		"-m", fmt.Sprint(kind.memory), "-smp", fmt.Sprint(kind.processors),
 		"-nodefaults", "-nic", "none", "-display", "none", "-no-reboot", "-snapshot", "-device", "virtio-rng-pci",
 		"-kernel", filepath.Join(image, "vmlinuz"), "-initrd", filepath.Join(image, "initrd.img"),
 		"-append", "root=/dev/vda rw console=ttyS0 quiet panic=-1 mitigations=off norandmaps", // the last two speed up emulation
-		"-drive", "if=virtio,format=raw,file="+filepath.Join(image, "disk")+diskOptions,
+		"-drive", "if=virtio,format=raw,file="+filepath.Join(image, "disk")+kind.diskOptions(),
 		"-drive", "if=virtio,format=raw,file="+filepath.Join(dir, "payload.tar"),
 		"-serial", "file:"+console, "-serial", "stdio")
 	guest.Stderr, guest.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

@@ -13,10 +13,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func skipUnlessGuest(t *testing.T, memory size) {
+func skipUnlessGuest(t *testing.T, kind guestKind) {
 	t.Helper()
-	if size(os.Getenv(envGuest)) != memory {
-		t.Skipf("runs only in the guest with %s MiB", memory)
+	if os.Getenv(envGuest) != kind.name {
+		t.Skipf("runs only in the guest %q", kind.name)
 	}
 }
 
@@ -32,11 +32,14 @@ func eventually(t *testing.T, script string, args ...string) {
 	})
 }
 
+// longLease has the keys of the block cluster that suit an emulated machine.
+const longLease = "lease_ttl: 60s, heartbeat_interval: 5s"
+
 // startNode runs node nI in a copy of the packaged unit with more [Service] settings. n1 is the server.
 func startNode(t *testing.T, i int, settings ...string) {
 	t.Helper()
 	skipUnlessGuest(t, usual)
-	startNodeWith(t, i, "lease_ttl: 60s, heartbeat_interval: 5s", "", settings...)
+	startNodeWith(t, i, longLease, "", settings...)
 }
 
 // startNodeWith also takes further keys of the blocks cluster and exec.

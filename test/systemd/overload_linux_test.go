@@ -50,9 +50,8 @@ func TestGreedyCommandHarmsOnlyItself(t *testing.T) {
 			startNodeWith(t, 1, "", "")
 			flags := "-- " + loadProgram
 			if o.container {
-				flags = "--image /var/tmp/load.tar -- /load"
-				sh(t, `[ -e /var/tmp/load.tar ] || { tar -cC /usr/local/bin load | podman import -q - load; podman save -qo /var/tmp/load.tar load; }`)
-				startNodeWith(t, 2, "", "uploads: /var/lib/n2/uploads, containers: {images: [uploaded]}", sh(t, `cat /usr/share/supnode/containers.conf`))
+				flags = "--image " + loadImage + " -- /load"
+				startContainerNode(t, 2, "")
 			} else {
 				startNodeWith(t, 2, "", "")
 			}
@@ -79,6 +78,16 @@ func TestGreedyCommandHarmsOnlyItself(t *testing.T) {
 	}
 }
 
+// loadImage is an archive of an image whose only file is /load, a copy of loadProgram.
+const loadImage = "/var/tmp/load.tar"
+
+// startContainerNode builds loadImage, and starts a node that can run it.
+func startContainerNode(t *testing.T, i int, cluster string) {
+	sh(t, `[ -e $1 ] || { tar -cC /usr/local/bin load | podman import -q - load; podman save -qo $1 load; }`, loadImage)
+	exec := fmt.Sprintf("uploads: /var/lib/n%d/uploads, containers: {images: [uploaded]}", i)
+	startNodeWith(t, i, cluster, exec, sh(t, `cat /usr/share/supnode/containers.conf`))
+}
+
 // Plain systemd is the reference for the neighbors' stall.
 func TestGreedyServiceUnderPlainSystemd(t *testing.T) {
 	skipUnlessGuest(t, small)
@@ -102,42 +111,58 @@ func TestGreedyServiceUnderPlainSystemd(t *testing.T) {
 	}
 }
 
+// A steadyApp runs well without the reserve.
+type steadyApp struct {
+	name, load string
+	percent    int // of the available memory
+	swap       bool
+}
+
+var steadyApps = []steadyApp{
+	{"nine-tenths", "steady", 90, false},
+	{"partly-in-swap", "steady", 110, true},
+	{"page-cache", "database", 105, false},
+}
+
+// start runs the app as the child "app", and waits until it has its memory.
+func (app steadyApp) start(t *testing.T) {
+	if app.swap {
+		enableSwap(t, 512)
+	}
+	sh(t, fmt.Sprintf(`supnode run app -- %s load %s %d`, loadProgram, app.load, availableMemory(t)*app.percent/100))
+	eventually(t, `[ $(supnode logs app | grep -c steady) -ge 2 ]`)
+}
+
 // The reserve must not harm an app that runs steadily without it.
 func TestSteadyAppsFit(t *testing.T) {
 	skipUnlessGuest(t, usual)
-	for _, app := range []struct {
-		name, load string
-		percent    int // of the available memory
-		swap       bool
-	}{
-		{"nine-tenths", "steady", 90, false},
-		{"partly-in-swap", "steady", 110, true},
-		{"page-cache", "database", 105, false},
-	} {
+	for _, app := range steadyApps {
 		t.Run(app.name, func(t *testing.T) {
 			startNode(t, 1)
-			if app.swap {
-				enableSwap(t, 512)
-			}
 			kills := oomKills(t)
-			sh(t, fmt.Sprintf(`supnode run app -- %s load %s %d`, loadProgram, app.load, availableMemory(t)*app.percent/100))
-			eventually(t, `[ $(supnode logs app | grep -c steady) -ge 2 ]`)
+			app.start(t)
 			sh(t, `supnode nodes restart n1`) // sets the cap anew
 			eventually(t, `[ $(supnode logs app | grep -c steady) -ge 5 ]`)
-			if oomKills(t) != kills {
-				t.Errorf("the kernel has killed a process:\n%s", sh(t, `supnode ps; dmesg | tail -n 40`))
-			}
-			if killed, _ := try(`journalctl _PID=$(systemctl show -P MainPID n1) | grep 'killing the largest'`); killed != "" {
-				t.Error(killed)
-			}
+			expectNoKill(t, kills)
 		})
+	}
+}
+
+// expectNoKill checks that neither the kernel nor n1 has killed a process. kills is an earlier result of oomKills.
+func expectNoKill(t *testing.T, kills string) {
+	t.Helper()
+	if oomKills(t) != kills {
+		t.Errorf("the kernel has killed a process:\n%s", sh(t, `supnode ps; dmesg | tail -n 40`))
+	}
+	if killed, _ := try(`journalctl _PID=$(systemctl show -P MainPID n1) | grep 'killing the largest'`); killed != "" {
+		t.Error(killed)
 	}
 }
 
 // The cap has no room for the probes of a command that started without it, as in an upgrade from 0.10.
 func TestProbesAreCappedOnlyWithTheirCommand(t *testing.T) {
 	skipUnlessGuest(t, usual)
-	startNodeWith(t, 1, "lease_ttl: 60s, heartbeat_interval: 5s", "memory_reserve: off")
+	startNodeWith(t, 1, longLease, "memory_reserve: off")
 	run := func(name string) {
 		probe := fmt.Sprintf(`{command: [/bin/sh, -c, "cat /proc/self/cgroup >> /dev/shm/%s"], interval: 1s, timeout: 1m}`, name)
 		sh(t, `echo "{name: $1, children: [{id: app, command: /bin/sleep, args: [1d], liveness: $2}]}" > /tmp/app.yaml
