@@ -14,11 +14,13 @@ COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 RUN CGO_ENABLED=0 go build -trimpath -ldflags "-s -w" -o /supnode ./cmd/supnode
+RUN go build -C packaging -trimpath -o /notices ./notices && CGO_ENABLED=0 /notices ./cmd/supnode > /THIRD_PARTY_NOTICES
 
 FROM debian:stable-slim
 # The base image has no root certificates, which ACME and every other HTTPS client need.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /supnode /usr/bin/supnode
+COPY --from=build /THIRD_PARTY_NOTICES /usr/share/licenses/supnode/
 COPY packaging/supnode.yaml /etc/supnode/supnode.yaml
 VOLUME /var/lib/supnode /var/lib/supnode-volumes
 EXPOSE 7101 8101

@@ -5,6 +5,7 @@ go 1.26.4
 tool github.com/goreleaser/nfpm/v2/cmd/nfpm
 
 require (
+	github.com/google/licensecheck v0.3.1
 	github.com/spf13/cobra v1.10.2
 	github.com/supnode/supnode v0.0.0-00010101000000-000000000000
 )
