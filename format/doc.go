@@ -1,5 +1,6 @@
-// Package format versions the data that nodes store and exchange. Log entries, snapshots and
-// messages between nodes share one version number. Applications do not need this package.
+// Package format is an implementation detail that versions the data that nodes store and exchange. Log
+// entries, snapshots and messages between nodes share one version number. Applications do not need
+// this package.
 //
 // A field added after the first release is tagged with the version that introduced it:
 //

@@ -1,4 +1,4 @@
-// Package fsm implements the replicated state machine of a supnode cluster.
+// Package fsm is an implementation detail: the replicated state machine of a supnode cluster.
 //
 // [State.Apply] is a pure function from a state and a log entry to a new state and results. It uses
 // no clock, randomness, goroutines or I/O; only raft.go, the adapter to Raft, has locks. The OTP

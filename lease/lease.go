@@ -1,5 +1,6 @@
-// Package lease defines the messages between an agent and the leader: registration, lease renewal,
-// orders and reports. docs/internals/protocol.md specifies their use (A1–A5, L1–L4).
+// Package lease is an implementation detail that defines the messages between an agent and the leader:
+// registration, lease renewal, orders and reports. docs/internals/protocol.md specifies their use
+// (A1–A5, L1–L4).
 //
 // Each agent opens one sync stream (package rpc). A frame is a FromAgent or a ToAgent with any
 // combination of fields set. Frames are ordered within a stream but not across streams.

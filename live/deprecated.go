@@ -1,4 +1,4 @@
-// Package live reloads certificate and token files.
+// Package live is an implementation detail that reloads certificate and token files.
 //
 // Deprecated: This package is an implementation detail and remains only for compatibility.
 package live

@@ -1,4 +1,4 @@
-// Package page serves the dashboard's files.
+// Package page is an implementation detail that serves the dashboard's files.
 //
 // Deprecated: Use package admin, whose handler serves the dashboard.
 package page

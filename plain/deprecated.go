@@ -1,4 +1,4 @@
-// Package plain has helpers for human-readable text.
+// Package plain is an implementation detail: helpers for human-readable text.
 //
 // Deprecated: This package is an implementation detail and remains only for compatibility.
 package plain

@@ -1,5 +1,5 @@
-// Package rpc implements the node port: one TCP port that carries Raft traffic, agent sync streams,
-// RPCs, actor messages and tunnels, with optional mutual TLS.
+// Package rpc is an implementation detail that serves the node port: one TCP port that carries Raft
+// traffic, agent sync streams, RPCs, actor messages and tunnels, with optional mutual TLS.
 //
 // Every connection starts with a handshake that carries the protocol version, both node names and
 // the traffic class. Nodes are identified by name, not by address, so a node can be reached through

@@ -1,4 +1,4 @@
-// Package trust checks whether other users can modify or read a file.
+// Package trust is an implementation detail that checks whether other users can modify or read a file.
 //
 // Deprecated: This package is an implementation detail and remains only for compatibility.
 package trust

@@ -1,4 +1,4 @@
-// Package tunnel carries one TCP connection inside another.
+// Package tunnel is an implementation detail that carries one TCP connection inside another.
 //
 // Deprecated: This package is an implementation detail and remains only for compatibility.
 package tunnel

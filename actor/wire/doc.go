@@ -1,4 +1,4 @@
-// Package wire encodes the Go values that actors send between nodes.
+// Package wire is an implementation detail that encodes the Go values that actors send between nodes.
 //
 //	b, err := wire.Of(reflect.TypeFor[Task]()).Append(nil, task)
 //	err = wire.Read(b, &task)

@@ -1,4 +1,4 @@
-// Package nomad runs a Nomad cluster on loopback, for comparison.
+// Package nomad is an implementation detail that runs a Nomad cluster on loopback, for comparison.
 package nomad
 
 import (

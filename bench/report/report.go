@@ -1,4 +1,4 @@
-// Package report formats benchmark results as a table or as JSON.
+// Package report is an implementation detail that formats benchmark results as a table or as JSON.
 package report
 
 import (

@@ -1,5 +1,5 @@
-// Package subprocess runs a program that takes JSON requests on stdin and answers on stdout. The
-// program must exit when stdin is closed.
+// Package subprocess is an implementation detail that runs a program that takes JSON requests on stdin
+// and answers on stdout. The program must exit when stdin is closed.
 package subprocess
 
 import (

@@ -1,4 +1,4 @@
-// Package client is the untyped HTTP transport for the admin API.
+// Package client is an implementation detail: the untyped HTTP transport for the admin API.
 //
 // Deprecated: Use github.com/supnode/supnode/client.
 package client

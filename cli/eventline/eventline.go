@@ -1,4 +1,5 @@
-// Package eventline formats events for display, one per line, and escapes text for terminals.
+// Package eventline is an implementation detail that formats events for display, one per line, and
+// escapes text for terminals.
 package eventline
 
 import (

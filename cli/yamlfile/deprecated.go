@@ -1,4 +1,4 @@
-// Package yamlfile reads YAML and JSON files strictly.
+// Package yamlfile is an implementation detail that reads YAML and JSON files strictly.
 //
 // Deprecated: This package is an implementation detail and remains only for compatibility.
 package yamlfile

@@ -1,5 +1,5 @@
-// Package here runs three nodes in one process, so that an example needs only one command. A real
-// program runs one node per process, usually with supnode.Main.
+// Package here is an implementation detail that runs three nodes in one process, so that an example
+// needs only one command. A real program runs one node per process, usually with supnode.Main.
 package here
 
 import (

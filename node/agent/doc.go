@@ -1,6 +1,7 @@
-// Package agent holds a node's lease, runs the children that the leader assigns, and stops them in
-// time when the lease expires. Every node runs an agent, including the leader. Its counterpart is
-// package node/leader, and package lease defines the frames that the two exchange.
+// Package agent is an implementation detail that holds a node's lease, runs the children that the
+// leader assigns, and stops them in time when the lease expires. Every node runs an agent, including
+// the leader. Its counterpart is package node/leader, and package lease defines the frames that the
+// two exchange.
 //
 // Codes such as A1 and U4 cite the rules in docs/internals/protocol.md, which also explains why
 // they are safe. Those that begin with S are in docs/reference/supervision.md.

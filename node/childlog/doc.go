@@ -1,5 +1,6 @@
-// Package childlog reads a command's log as one stream across restarts and moves between nodes,
-// with notes about those events. It reaches the cluster only through a [Source].
+// Package childlog is an implementation detail that reads a command's log as one stream across
+// restarts and moves between nodes, with notes about those events. It reaches the cluster only through
+// a [Source].
 package childlog
 
 import (

@@ -1,5 +1,5 @@
-// Package clock reads CLOCK_BOOTTIME, which measures leases. It is monotonic and advances during
-// suspend. Readings from different hosts cannot be compared.
+// Package clock is an implementation detail that reads CLOCK_BOOTTIME, which measures leases. It is
+// monotonic and advances during suspend. Readings from different hosts cannot be compared.
 //
 //	c, err := clock.Boot()
 //	defer c.Close()

@@ -1,5 +1,6 @@
-// Package courier delivers actor messages between nodes. It implements actor.Router on top of a
-// Directory and the node's RPC port. Applications use package actor instead.
+// Package courier is an implementation detail that delivers actor messages between nodes. It
+// implements actor.Router on top of a Directory and the node's RPC port. Applications use package
+// actor instead.
 //
 //	c := courier.New(courier.Config{Node: "n1", Port: port, Directory: directory})
 //	runner := behaviors.Start(behaviors.Config{…, Router: c}, sink)

@@ -1,5 +1,5 @@
-// Package crash identifies the child that crashed a node's process. It is an implementation detail of
-// package node.
+// Package crash is an implementation detail that identifies the child that crashed a node's process.
+// It is an implementation detail of package node.
 //
 // A fatal runtime error, or a panic in a goroutine started by a behavior, cannot be recovered. The
 // runtime's crash output includes the goroutine labels that package actor sets for each child.

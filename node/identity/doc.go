@@ -1,5 +1,5 @@
-// Package identity manages a node's data directory and persistent identity. It is an implementation
-// detail of package node.
+// Package identity is an implementation detail that manages a node's data directory and persistent
+// identity. It is an implementation detail of package node.
 //
 // DATA_DIR/state.db holds the node's UUID, name, cluster and highest known generation, and stays locked
 // while the node runs. The lock keeps a second process out of the directory; the recorded file system,

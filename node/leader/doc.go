@@ -1,5 +1,5 @@
-// Package leader implements the work of the Raft leader: granting leases, detecting dead nodes,
-// placing and moving children, and batching proposals.
+// Package leader is an implementation detail that does the work of the Raft leader: granting leases,
+// detecting dead nodes, placing and moving children, and batching proposals.
 //
 // [Machine] is a deterministic state machine: it takes events, the time and the replicated state,
 // and returns actions. [Driver] runs it with a real clock, network and log. Both live for one term,

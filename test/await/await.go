@@ -1,4 +1,4 @@
-// Package await polls for conditions in tests, with a timeout.
+// Package await is an implementation detail that polls for conditions in tests, with a timeout.
 package await
 
 import (

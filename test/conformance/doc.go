@@ -1,3 +1,3 @@
-// Package conformance checks that the Go API behaves the same from a child's own node, another
-// server, an agent and an external client.
+// Package conformance is an implementation detail that checks that the Go API behaves the same from a
+// child's own node, another server, an agent and an external client.
 package conformance

@@ -1,4 +1,5 @@
-// Package deploys records what users see when they deploy ordinary kinds of app with default settings.
+// Package deploys is an implementation detail that records what users see when they deploy ordinary
+// kinds of app with default settings.
 //
 // The directory testdata has one table for the current version and one for each recorded release.
 // reasons.txt explains every cell that differs from a release, so that no default changes by accident.

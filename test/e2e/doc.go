@@ -1,4 +1,5 @@
-// Package e2e tests features on clusters of real processes. The prefix of a file names its subject:
+// Package e2e is an implementation detail that tests features on clusters of real processes. The
+// prefix of a file names its subject:
 //
 //   - stories: the rules of docs/reference/supervision.md, checked against the children's journals.
 //     A command counts as started before it writes anything, so start order is checked by

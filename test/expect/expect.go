@@ -1,4 +1,5 @@
-// Package expect provides assertions for error messages and golden files.
+// Package expect is an implementation detail that provides assertions for error messages and golden
+// files.
 package expect
 
 import (

@@ -1,4 +1,5 @@
-// Package fill builds values in which every field is set, for tests that must notice a new field.
+// Package fill is an implementation detail that builds values in which every field is set, for tests
+// that must notice a new field.
 package fill
 
 import "reflect"

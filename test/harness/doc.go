@@ -1,4 +1,4 @@
-// Package harness runs clusters of real supnode processes for tests.
+// Package harness is an implementation detail that runs clusters of real supnode processes for tests.
 //
 //	func TestMain(m *testing.M) { os.Exit(harness.Main(m)) } // once for each package
 //

@@ -1,3 +1,3 @@
-// Package kernel lets a test check, without root, what its code asks of Linux: which data it syncs,
-// which clock it reads, and which system calls it can do without.
+// Package kernel is an implementation detail that lets a test check, without root, what its code asks
+// of Linux: which data it syncs, which clock it reads, and which system calls it can do without.
 package kernel

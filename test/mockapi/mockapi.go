@@ -1,5 +1,5 @@
-// Package mockapi serves answers that are generated from a node's OpenAPI document and have every field. It can also
-// play a later release.
+// Package mockapi is an implementation detail that serves answers that are generated from a node's
+// OpenAPI document and have every field. It can also play a later release.
 package mockapi
 
 import (

@@ -1,5 +1,6 @@
-// Package model is an independent reference implementation of docs/reference/supervision.md. TestModel runs
-// random histories against it and package fsm, and compares their visible state after every entry.
+// Package model is an implementation detail: an independent reference implementation of
+// docs/reference/supervision.md. TestModel runs random histories against it and package fsm, and
+// compares their visible state after every entry.
 //
 // A Cluster receives the same requests, reports and placements as the FSM. It accepts any eligible
 // placement (S30), and validates rebalance plans instead of computing them.

@@ -1,4 +1,5 @@
-// Package pebble runs Pebble, the ACME test server of Let's Encrypt, on loopback.
+// Package pebble is an implementation detail that runs Pebble, the ACME test server of Let's Encrypt,
+// on loopback.
 package pebble
 
 import (

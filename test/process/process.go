@@ -1,5 +1,5 @@
-// Package process runs a subprocess for a test, captures its output and kills it when the test
-// ends.
+// Package process is an implementation detail that runs a subprocess for a test, captures its output
+// and kills it when the test ends.
 package process
 
 import (

@@ -1,5 +1,6 @@
-// Package property runs rapid's property tests with a fixed seed, so that a test fails only because
-// the code changed. To search with a fresh seed, pass -rapid.seed=0 or set RAPID_SEED=0.
+// Package property is an implementation detail that runs rapid's property tests with a fixed seed, so
+// that a test fails only because the code changed. To search with a fresh seed, pass -rapid.seed=0 or
+// set RAPID_SEED=0.
 package property
 
 import (

@@ -1,4 +1,5 @@
-// Package relay sets up a fault proxy for a test, to cut connections, discard traffic and record it.
+// Package relay is an implementation detail that sets up a fault proxy for a test, to cut connections,
+// discard traffic and record it.
 package relay
 
 import (

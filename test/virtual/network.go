@@ -1,5 +1,6 @@
-// Package virtual provides a network and disks for tests that run in a synctest bubble, where sockets
-// and real delays would stop the clock. Create everything inside the bubble.
+// Package virtual is an implementation detail that provides a network and disks for tests that run in
+// a synctest bubble, where sockets and real delays would stop the clock. Create everything inside the
+// bubble.
 package virtual
 
 import (

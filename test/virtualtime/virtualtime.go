@@ -1,4 +1,5 @@
-// Package virtualtime runs this module's tests on virtual time. Applications use supnodetest.VirtualTime.
+// Package virtualtime is an implementation detail that runs this module's tests on virtual time.
+// Applications use supnodetest.VirtualTime.
 package virtualtime
 
 import (

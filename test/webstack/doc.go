@@ -1,2 +1,3 @@
-// Package webstack tests examples/web-stack end to end with PostgreSQL, Redis and nginx.
+// Package webstack is an implementation detail that tests examples/web-stack end to end with
+// PostgreSQL, Redis and nginx.
 package webstack

@@ -1,5 +1,5 @@
-// Package behaviors runs the Go behaviors of a program as children: it is the agent's runner over an actor.System, as
-// package guardian is the one for commands.
+// Package behaviors is an implementation detail that runs the Go behaviors of a program as children:
+// it is the agent's runner over an actor.System, as package guardian is the one for commands.
 //
 //	runner := behaviors.Start(behaviors.Config{Node: "n1", Registry: registry, Clock: clock}, driver.Sink)
 //	driver.Use(runner, registry.Names()...)

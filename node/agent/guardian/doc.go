@@ -1,5 +1,5 @@
-// Package guardian runs commands, the built-in exec behavior, so that none outlives its node's lease
-// or the supnode process (A6, P0, P1).
+// Package guardian is an implementation detail that runs commands, the built-in exec behavior, so that
+// none outlives its node's lease or the supnode process (A6, P0, P1).
 //
 // The guardian is a second process started from the same binary. It forks all commands, shares a
 // lease timer with supnode, and kills the commands when the timer fires or supnode exits. [Runner] is

@@ -1,5 +1,6 @@
-// Package app runs the README's web app and database on three hosts under random faults, and records what its
-// visitors and its operator see. Package judge checks the record.
+// Package app is an implementation detail that runs the README's web app and database on three hosts
+// under random faults, and records what its visitors and its operator see. Package judge checks the
+// record.
 //
 // Run executes the calling program again in a sandbox of new namespaces, so main or TestMain must begin with
 // RunIfSandbox. The sandbox has no link to the machine's network, and writes only to its own file systems and

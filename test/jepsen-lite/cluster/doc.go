@@ -1,5 +1,6 @@
-// Package cluster runs real supnode processes on loopback. It builds the binary, writes config
-// files, starts and signals nodes, queries them over HTTP and checks for leftovers.
+// Package cluster is an implementation detail that runs real supnode processes on loopback. It builds
+// the binary, writes config files, starts and signals nodes, queries them over HTTP and checks for
+// leftovers.
 //
 // It uses only what a user has: files, HTTP, signals and /proc. It records every action and every
 // unexpected exit. The kernel kills the nodes if the harness exits.

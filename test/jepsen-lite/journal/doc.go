@@ -1,5 +1,6 @@
-// Package journal records when child processes run. Each process appends to its own file, with one
-// write(2) per record, so the file survives a kill and no lock can hide an overlap.
+// Package journal is an implementation detail that records when child processes run. Each process
+// appends to its own file, with one write(2) per record, so the file survives a kill and no lock can
+// hide an overlap.
 //
 // A record is a line with a letter, a CLOCK_MONOTONIC time in nanoseconds and optional text.
 //

@@ -1,6 +1,6 @@
-// Package proxy injects network faults between nodes, with one listener per directed link. Each
-// node is configured with the addresses of its links instead of its peers', so traffic in either
-// direction can be delayed, held, refused or reset.
+// Package proxy is an implementation detail that injects network faults between nodes, with one
+// listener per directed link. Each node is configured with the addresses of its links instead of its
+// peers', so traffic in either direction can be delayed, held, refused or reset.
 //
 // Held data and EOFs arrive later, like TCP retransmissions after a partition. A cut from a to b
 // holds everything that a sends to b, regardless of which side dialed. The proxy never interprets,

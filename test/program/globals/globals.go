@@ -1,5 +1,5 @@
-// Package globals describes the process-wide state of libraries that a program may share with supnode. It must not
-// import supnode.
+// Package globals is an implementation detail that describes the process-wide state of libraries that
+// a program may share with supnode. It must not import supnode.
 package globals
 
 import (

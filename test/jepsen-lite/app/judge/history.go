@@ -1,5 +1,6 @@
-// Package judge checks and draws the history of the workload app. It reads no clock and no file, and a history
-// holds only what the visitors and the operator of a site can see.
+// Package judge is an implementation detail that checks and draws the history of the workload app. It
+// reads no clock and no file, and a history holds only what the visitors and the operator of a site
+// can see.
 package judge
 
 import (
