@@ -14,12 +14,15 @@ const (
 	listenClientTimeout sup.Duration = 120e9
 	// slowStartInterval is the time between the reports about a start.
 	slowStartInterval sup.Duration = 30e9
+	// longestRestart bounds the start of a command that keeps waiting for a processor or a disk.
+	longestRestart sup.Duration = 600e9
 )
 
 // StartLimits are the times that govern one start of a child. All count from the start of its program.
-// docs/guides/health.md shows them as a table.
+// docs/reference/health.md shows them as a table.
 type StartLimits struct {
 	Ready    sup.Duration // bounds the start
+	Longest  sup.Duration // if set, Ready excludes waits for a processor or a disk, and this includes them (S14b)
 	Listen   sup.Duration // if set, replaces Ready while the start waits only for the port of a route
 	Patience sup.Duration // if set, the timeout of clients that wait for that port; the start continues
 	Report   sup.Duration // if set, the node reports the start's progress at this interval
@@ -30,6 +33,9 @@ type StartLimits struct {
 // so that a change of a default restarts nothing.
 func (s *State) StartLimits(c *Child) StartLimits {
 	limits := StartLimits{Ready: c.InitTimeout(), Proven: c.hasRunItsSpec()}
+	if c.hasDefaultReadyLimit() && s.repeatsSuccessfulStart(c) { // a kill would only repeat its work
+		limits.Longest = longestRestart
+	}
 	if !s.has(feature.PatientStarts) || c.Spec.Behavior != sup.ExecBehavior {
 		return limits
 	}
@@ -48,6 +54,31 @@ func (s *State) StartLimits(c *Child) StartLimits {
 
 // hasRunItsSpec is false during a child's first start and during its update.
 func (c *Child) hasRunItsSpec() bool { return c.Started() && c.Swap == nil }
+
+// hasDefaultReadyLimit reports whether c is a command that must be ready within the general default.
+func (c *Child) hasDefaultReadyLimit() bool {
+	return c.Spec.Behavior == sup.ExecBehavior && c.InitTimeout() == sup.DefaultInitTimeout && !c.Spec.HasInitTimeout()
+}
+
+// repeatsSuccessfulStart is stricter than hasRunItsSpec, for which a waived first start is enough. It also covers
+// the new records that children get when their supervisor is restarted or resumed.
+func (s *State) repeatsSuccessfulStart(c *Child) bool {
+	for {
+		if specChanged := c.Swap != nil || c.LastExit != nil && c.LastExit.BeforeChange; specChanged {
+			return false
+		}
+		if c.LastNode != "" || c.IsSupervisor() && c.Started() {
+			return true
+		}
+		name := c.Key.Supervisor
+		if rec := s.Supervisor(name); rec == nil || !rec.starting() {
+			return false
+		}
+		if _, c = s.parent(name); c == nil {
+			return s.trees.Get(name).startMode() == startResume
+		}
+	}
+}
 
 // startProgress returns the last report about the start in progress, or nil.
 func (c *Child) startProgress() *StartProgress {

@@ -103,6 +103,67 @@ func webManifest(settings string) string {
 	return `{"children": [{"id": "web", "command": "/bin/web"` + settings + `}]}`
 }
 
+func TestS14bOnlyRestartsWithTheDefaultLimitMayWait(t *testing.T) {
+	for name, c := range map[string]struct {
+		settings string
+		change   func(*Child)
+		want     sup.Duration
+	}{
+		"a restart":                 {want: longestRestart},
+		"a restart with a route":    {settings: withRoute, want: longestRestart},
+		"a written default":         {settings: withRoute + `, "init_timeout": "30s"`},
+		"another init_timeout":      {settings: `, "init_timeout": "10s"`},
+		"a child with a volume":     {settings: withVolume},
+		"a first start":             {change: func(c *Child) { c.LastNode = "" }},
+		"a waived first start":      {change: func(c *Child) { c.LastNode, c.Ran = "", true }},
+		"an update":                 {change: func(c *Child) { c.Swap = &Swap{} }},
+		"a change while it is down": {change: func(c *Child) { c.LastExit = &Exit{BeforeChange: true} }},
+		"an actor":                  {change: func(c *Child) { c.Spec = &sup.ChildSpec{ID: "web", Behavior: "job"} }},
+	} {
+		w := newWorldOf(t, format.Version)
+		w.register("n1")
+		applyJSON(w, webManifest(c.settings))
+		child := *w.s.Child(key("shop", "web"))
+		if c.change != nil {
+			c.change(&child)
+		}
+		if got := w.s.StartLimits(&child).Longest; got != c.want {
+			t.Errorf("the longest start of %s is %s, want %s", name, got, c.want)
+		}
+	}
+}
+
+// The children of a supervisor that starts again have new records, which do not show that they have run.
+func TestS14bCoversTheRestartOfASupervisor(t *testing.T) {
+	w, web := newWorldOf(t, format.Version), key("shop/tier", "web")
+	w.register("n1")
+	check := func(start string, want sup.Duration) {
+		t.Helper()
+		for c := w.s.Child(web); c == nil || c.Phase != Placed; c = w.s.Child(web) {
+			var step []Command
+			if report := w.next(); report != nil {
+				step = append(step, Command{Report: report})
+			}
+			w.apply(step...)
+		}
+		if got := w.s.StartLimits(w.s.Child(web)).Longest; got != want {
+			t.Errorf("the longest start of web in %s is %s, want %s", start, got, want)
+		}
+		w.settle()
+	}
+	worker := sup.ChildSpec{ID: "web", Behavior: sup.ExecBehavior, Args: sup.Args(sup.ExecArgs{Command: "/bin/web"})}
+	tier := sup.ChildSpec{ID: "tier", Supervisor: &sup.Spec{Children: []sup.ChildSpec{worker}}}
+	spec, _ := sup.Spec{Name: "shop", Children: []sup.ChildSpec{tier}}.Prepared()
+	w.ask(Command{StartSupervisor: &StartSupervisor{Spec: spec}})
+	check("the first start", 0)
+	w.ask(Command{RestartChild: &RestartChild{Key: key("shop", "tier")}})
+	check("a restart of its supervisor", longestRestart)
+	w.ask(Command{StopSupervisor: &StopSupervisor{Name: "shop"}})
+	w.settle()
+	w.ask(Command{ResumeSupervisor: &ResumeSupervisor{Name: "shop"}})
+	check("a resume", longestRestart)
+}
+
 func TestStartLimits(t *testing.T) {
 	const usual, patient, long = "30s 0s 0s", "30s 1h0m0s 2m0s", "1h0m0s 0s 0s" // Ready, Listen and Patience
 	for _, c := range []struct {

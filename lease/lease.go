@@ -201,6 +201,9 @@ type Spawn struct {
 	ExpandSecrets bool `cbor:"661,keyasint,omitempty" since:"6,optional"`
 	// ReportInterval is the time, in ns, between the reports about a command that is still starting, or 0 for none.
 	ReportInterval int64 `cbor:"830,keyasint,omitempty" since:"7,optional"`
+	// MaxInitTimeout, if set, exempts from InitTimeout the time in which the command waits for a processor or a
+	// disk. It is then the limit of the whole start, in ns (S14b).
+	MaxInitTimeout int64 `cbor:"1300,keyasint,omitempty" since:"11,optional"`
 }
 
 // Route is what the node that runs a command knows about its route.

@@ -286,10 +286,11 @@ func (m *Machine) sendOrdersTo(v *member) {
 				Session: v.session, Key: o.key, Inc: o.inc, Behavior: c.Spec.Behavior, Args: spawnArgs(c.Spec),
 				AssignPort: c.Spec.AssignsPort(), ProxyPorts: proxyPorts(c.Spec), Route: m.routeOf(c, limits),
 				InitTimeout: int64(limits.Ready), ReportInterval: int64(limits.Report), ShutdownTimeout: int64(c.ShutdownTimeout()),
-				Keep:    c.SurvivesDisconnect(),
-				MayEnd:  c.Spec.Restart == sup.Transient || c.Spec.Restart == sup.Temporary || c.Schedule != nil,
-				Attempt: attemptOf(c),
-				Secrets: secrets, ExpandSecrets: len(secrets) > 0 && feature.ExpandedSecrets.In(m.st.Version()),
+				MaxInitTimeout: int64(limits.Longest),
+				Keep:           c.SurvivesDisconnect(),
+				MayEnd:         c.Spec.Restart == sup.Transient || c.Spec.Restart == sup.Temporary || c.Schedule != nil,
+				Attempt:        attemptOf(c),
+				Secrets:        secrets, ExpandSecrets: len(secrets) > 0 && feature.ExpandedSecrets.In(m.st.Version()),
 				Trial: c.Swap != nil && !m.st.Supervisor(c.Key.Supervisor).Spec.Strategy.InOrder(), // a group is down meanwhile
 			})
 			size += sizeOf(&f.Spawns[len(f.Spawns)-1])

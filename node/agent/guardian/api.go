@@ -16,6 +16,7 @@ import (
 	"github.com/supnode/supnode/node/agent/guardian/internal/cgroup"
 	"github.com/supnode/supnode/node/agent/guardian/internal/logstore"
 	"github.com/supnode/supnode/node/agent/guardian/internal/mark"
+	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
 	"github.com/supnode/supnode/node/agent/guardian/internal/runrecord"
 	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	sup "github.com/supnode/supnode/supervisor"
@@ -89,6 +90,7 @@ func newRunner(c Config, sink func(agent.Event), timer int, alarm *boottime.Alar
 		alarm:      alarm,
 		record:     record,
 		oomCounter: oomCounter{vmstat: "/proc/vmstat"},
+		startWaits: startWaits{samples: map[*task]proc.Activity{}, added: make(chan struct{}, 1)},
 		wake:       make(chan struct{}, 1),
 		done:       make(chan struct{}),
 		quit:       make(chan struct{}),
@@ -103,10 +105,11 @@ func newRunner(c Config, sink func(agent.Event), timer int, alarm *boottime.Alar
 	return r
 }
 
-// begin starts the event loop, the second fence and the cap on the commands' memory.
+// begin starts the event loop, the second fence, the cap on the commands' memory and the measurement of starts.
 func (r *Runner) begin() {
 	r.work.Go(func() { r.cgroups.KeepReserve(r.quit) })
 	r.work.Go(r.watchFence)
+	r.work.Go(r.watchStarts)
 	go r.run()
 }
 

@@ -52,6 +52,7 @@ func (r *Runner) restore(s *savedTask, h *inplace.Handover, gap int64) error {
 		request:  wire.Spawn{Path: p.Path, Dir: p.Dir},
 		deadline: postponed(p.SlowAt), timedOut: p.TooSlow, conditionMet: p.IsReady,
 	}
+	t.start.waited.Store(p.Waited)
 	t.process = processState{
 		mayExist: true, startedAt: time.Now().Add(-p.Ran - time.Duration(gap)),
 		signals: p.Signals, escaped: p.Escaped, suspended: p.Suspended, predatesCap: !r.cgroups.Caps(p.PID),

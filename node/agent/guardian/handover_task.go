@@ -51,6 +51,7 @@ type savedProcess struct {
 	Signals     []unix.Signal
 
 	SlowAt                               agent.Instant
+	Waited                               int64 `cbor:",omitempty"`
 	TooSlow, IsReady                     bool
 	Escaped, Asked, Suspended, Signalled bool
 	Hung, Forced                         string
@@ -105,7 +106,7 @@ func (t *task) save(h *inplace.Handover) (savedTask, error) {
 	p := &savedProcess{
 		Number: t.number, Program: encoded, Files: t.filesDir, Cgroup: t.cgroup.Save(h), Tail: t.output.tail.save(),
 		Path: t.start.request.Path, Dir: t.start.request.Dir, Credentials: t.credentials.save(),
-		SlowAt: t.start.deadline, TooSlow: t.start.timedOut, IsReady: t.start.conditionMet,
+		SlowAt: t.start.deadline, TooSlow: t.start.timedOut, IsReady: t.start.conditionMet, Waited: t.start.waited.Load(),
 		PID: t.process.pid, Mark: t.process.mark, Ran: t.process.runTime(),
 		Signals: t.process.signals, Escaped: t.process.escaped, Suspended: t.process.suspended,
 		Asked: t.stop.begun, Signalled: t.stop.signalled,

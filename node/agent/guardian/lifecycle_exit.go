@@ -108,6 +108,7 @@ func (r *Runner) asFailedStart(t *task, e agent.Ended, status syscall.WaitStatus
 func (r *Runner) finish(t *task, e agent.Ended) {
 	r.interruptPause(t, "has exited")
 	t.stopTimers()
+	r.stopMeasuringWaits(t)
 	r.stopProbes(t)
 	t.readiness.close()
 	t.stop.watch.Close()

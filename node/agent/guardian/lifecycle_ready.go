@@ -4,6 +4,7 @@ package guardian
 
 import (
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
@@ -14,6 +15,7 @@ import (
 
 // awaitReady starts the readiness check of a running command.
 func (r *Runner) awaitReady(t *task) {
+	r.measureWaits(t)
 	r.reportSlowStart(t)
 	switch check := t.readiness; {
 	case check.spec.Notify, check.spec.Exit: // onNotified or reportExit completes the start
@@ -48,6 +50,7 @@ func (r *Runner) passReadiness(t *task) {
 // markReady completes the start of a command.
 func (r *Runner) markReady(t *task) {
 	stopTimer(t.start.timer)
+	r.stopMeasuringWaits(t)
 	if t.readiness != nil {
 		r.stopProbes(t)
 		t.readiness.passed = true
@@ -60,13 +63,13 @@ func (r *Runner) markReady(t *task) {
 
 // onStartTimeout handles a command that is not ready at its init_timeout.
 func (r *Runner) onStartTimeout(t *task) {
-	switch deadline := t.startDeadline(); {
+	switch deadline := t.startDeadline(t.start.waited.Load()); {
 	case boottime.Now() < deadline: // the limit has been extended
 		r.wakeAt(t, &t.start.timer, deadline)
 		if t.probes.schedule != nil {
 			r.advanceProbes(t)
 		}
-	case t.awaitedPort() != 0 && t.spawn.Route.Proven:
+	case t.staysUpUnready():
 		r.continueUnready(t)
 	default:
 		r.killUnready(t)
@@ -86,8 +89,17 @@ func (r *Runner) continueUnready(t *task) {
 
 // killUnready kills a command that was not ready in time.
 func (r *Runner) killUnready(t *task) {
-	cause := "was not ready within " + time.Duration(t.startLimit()).String()
+	limit, waited := time.Duration(t.startLimit()), time.Duration(t.start.waited.Load())
+	mostlyWaited := waited > t.process.runTime()/2
+	if mostlyWaited {
+		limit = time.Duration(t.limitAfterWaits(int64(waited.Round(time.Second))))
+	}
+	cause := "was not ready within " + limit.String()
 	detail := cause + " (init_timeout)"
+	if mostlyWaited {
+		waits := fmt.Sprintf(", after it had waited %s for a processor or a disk", waited.Round(time.Second))
+		cause, detail = cause+waits, detail+waits
+	}
 	switch schedule := t.probes.schedule; {
 	case schedule != nil && schedule.why != "":
 		detail += ": " + schedule.why
@@ -106,7 +118,8 @@ func (r *Runner) reportSlowStart(t *task) {
 	now, runTime := boottime.Now(), t.process.runTime()
 	due := t.start.advanceReport(runTime, interval)
 	if due {
-		left := sup.Duration(max(t.startDeadline()-now, 0))
+		latest := t.startDeadline(math.MaxInt64) // if it does nothing but wait
+		left := sup.Duration(max(latest-now, 0))
 		progress := fsm.StartProgress{Elapsed: sup.Of(t.start.lastReport), Left: left, Port: t.awaitedPort()}
 		if t.probes.schedule != nil {
 			progress.LastProbe = fsm.KeptText(t.probes.schedule.why)

@@ -110,6 +110,7 @@ func (r *Runner) advanceRunning(t *task, req taskRequests) {
 	case t.probes.anyActive():
 		r.advanceProbes(t)
 	}
+	r.measureWaits(t) // again after a restart in place
 	r.reportSlowStart(t)
 	r.checkWatchdog(t)
 }

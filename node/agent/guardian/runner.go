@@ -34,6 +34,7 @@ type Runner struct {
 	record     *runrecord.Record // nil = it could not be written
 	oomCounter oomCounter
 	failedRuns failedRuns
+	startWaits startWaits
 
 	wake           chan struct{}
 	done           chan struct{} // closed when the event loop exits

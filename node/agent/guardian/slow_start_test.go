@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"os"
@@ -20,6 +21,7 @@ import (
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
 	"github.com/supnode/supnode/test/virtualtime"
+	"golang.org/x/sys/unix"
 )
 
 func TestOnlyTheWaitForThePortOutlastsInitTimeout(t *testing.T) {
@@ -51,6 +53,74 @@ func TestOnlyTheWaitForThePortOutlastsInitTimeout(t *testing.T) {
 				return e.Key == s.Key && p.Elapsed.Std() > within && p.Left.Std() > time.Hour/2 && p.Port == port && p.LastProbe != ""
 			})
 		})
+	}
+}
+
+// Three of the commands share one processor, so each waits for two thirds of the time or more.
+func TestStartIsNotKilledForWaitingForAProcessor(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
+	if ranInParallel(t) {
+		return
+	}
+	var allowed unix.CPUSet
+	if err := unix.SchedGetaffinity(0, &allowed); err != nil {
+		t.Fatal(err)
+	}
+	cpu := 0
+	for !allowed.IsSet(cpu) {
+		cpu++
+	}
+	pin := fmt.Sprintf(`$mask = "\0" x 128; vec($mask, %d, 1) = 1; syscall(%d, 0, 128, $mask) == 0 or die $!;`, cpu, unix.SYS_SCHED_SETAFFINITY)
+	r, limit := newRig(t), startAllowance()
+	start := func(script string, longest time.Duration) agent.Spawn {
+		return r.perl(Program{Ready: &sup.Ready{Notify: true}}, script, func(s *agent.Spawn) {
+			s.InitTimeout, s.MaxInitTimeout, s.ReportInterval = int64(limit), int64(longest), int64(limit/4)
+		})
+	}
+	restart := start(fmt.Sprintf(`%s 1 while time - $^T < %f; notify("READY=1"); sleep`, pin, limit.Seconds()+3), time.Hour)
+	firstStart := start(pin+"1 while 1", 0)
+	endless := start(pin+"1 while 1", limit+time.Second)
+	sleeper := start("sleep", time.Hour)
+
+	r.waitStarted(restart)
+	for name, c := range map[string]struct {
+		spawn agent.Spawn
+		want  string
+	}{
+		"a first start":              {firstStart, fmt.Sprintf("within %s (init_timeout), after it had waited", limit)},
+		"a restart that never ends":  {endless, fmt.Sprintf("within %s (init_timeout), after it had waited", limit+time.Second)},
+		"a restart that only sleeps": {sleeper, fmt.Sprintf("within %s (init_timeout): it did not send", limit)},
+	} {
+		if e := r.waitEnd(c.spawn); !e.InitFailed || !strings.Contains(e.Detail, c.want) {
+			t.Errorf("%s ended with %+v, want a failed start with %q", name, e, c.want)
+		}
+	}
+	showsLongestWait := slices.ContainsFunc(r.seen(), func(event agent.Event) bool {
+		e, _ := event.(agent.Rechecked)
+		return e.Key == restart.Key && e.Start.Left.Std() > time.Hour/2
+	})
+	if !showsLongestWait {
+		t.Errorf("no report of the restart shows the most time that can be left: %+v", r.seen())
+	}
+}
+
+func TestWaitsLengthenOnlyTheLimitThatKills(t *testing.T) {
+	const s = int64(time.Second)
+	for name, c := range map[string]struct {
+		route                  *lease.Route
+		waited, extended, want int64
+	}{
+		"it has waited":                   {waited: 20 * s, want: 50 * s},
+		"it has waited beyond the limit":  {waited: 900 * s, want: 600 * s},
+		"it has asked for more time":      {waited: 20 * s, extended: 70 * s, want: 70 * s},
+		"it would stay up as unready now": {route: &lease.Route{Port: 80, Proven: true}, waited: 20 * s, want: 30 * s},
+	} {
+		task := newTask(agent.Spawn{Spawn: lease.Spawn{InitTimeout: 30 * s, MaxInitTimeout: 600 * s, Route: c.route}})
+		task.readiness = &readiness{spec: sup.Ready{TCP: ":80"}}
+		task.start.deadline, task.notify.initBy = 30*s, c.extended
+		if got := task.startDeadline(c.waited); got != c.want {
+			t.Errorf("%s: startDeadline() = %s, want %s", name, time.Duration(got), time.Duration(c.want))
+		}
 	}
 }
 

@@ -93,7 +93,19 @@ func (t *task) startLimit() int64 {
 	return t.spawn.InitTimeout
 }
 
-// startDeadline returns when startLimit ends, or the extension that the command has asked for.
-func (t *task) startDeadline() agent.Instant {
-	return max(t.start.deadline+(t.startLimit()-t.spawn.InitTimeout), t.notify.initBy)
+// staysUpUnready reports whether the start ends at its limit without a kill.
+func (t *task) staysUpUnready() bool { return t.awaitedPort() != 0 && t.spawn.Route.Proven }
+
+// limitAfterWaits returns startLimit for a start that has waited so long for a processor or a disk (S14b).
+func (t *task) limitAfterWaits(waited int64) int64 {
+	limit := t.startLimit()
+	if t.spawn.MaxInitTimeout <= limit || t.staysUpUnready() {
+		return limit
+	}
+	return limit + min(waited, t.spawn.MaxInitTimeout-limit)
+}
+
+// startDeadline returns when limitAfterWaits ends, or the extension that the command has asked for.
+func (t *task) startDeadline(waited int64) agent.Instant {
+	return max(t.start.deadline+(t.limitAfterWaits(waited)-t.spawn.InitTimeout), t.notify.initBy)
 }

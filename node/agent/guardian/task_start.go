@@ -4,6 +4,7 @@ package guardian
 
 import (
 	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/supnode/supnode/node/agent"
@@ -16,13 +17,16 @@ import (
 // startState times a start, from its preparation until the command is ready.
 //
 // timer is nil and deadline is 0 if there is no init_timeout. timedOut alone does not fail the start of a
-// running command, because its route or the command itself may have extended the limit (startDeadline).
+// running command, because its route, its waits or the command itself may have extended the limit (startDeadline).
 type startState struct {
 	request     wire.Spawn    // the order for the guardian; see dropRequest
 	deadline    agent.Instant // when init_timeout expires
 	timer       *time.Timer   // fires then, and again at each extension
 	lastReport  time.Duration // the run time at the last report of a slow start
 	reportTimer *time.Timer   // fires when the next report is due
+
+	// waited is how long its processes have waited for a processor or a disk, in ns. See watchStarts.
+	waited atomic.Int64
 
 	// Runner.mu guards these.
 	timedOut     bool // deadline has passed
