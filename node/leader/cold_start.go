@@ -35,7 +35,7 @@ func (m *Machine) awaitsNodes() bool {
 	absent := func(n sup.NodeName) bool { return m.members[n] == nil || !m.members[n].connected() }
 	missing := slices.ContainsFunc(m.cfg.Servers, absent)
 	for n := range m.st.Nodes() {
-		missing = missing || !n.Drained && absent(n.Name)
+		missing = missing || m.isAbsent(n)
 	}
 	if c.done = !missing; missing {
 		m.placer.rescanAt = min(m.placer.rescanAt, deadline)
@@ -43,11 +43,11 @@ func (m *Machine) awaitsNodes() bool {
 	return missing
 }
 
-// nodesToAvoid returns the nodes that a child should not be placed on. After a full outage, a child
-// need not avoid its previous node, because every other node was lost too.
-func (m *Machine) nodesToAvoid(c *fsm.Child) []sup.NodeName {
+// nodesToAvoid returns the nodes that a child should not be placed on. After an outage, a child need
+// not avoid its previous node if every other eligible node was lost too.
+func (m *Machine) nodesToAvoid(c *fsm.Child, eligible []sup.Candidate) []sup.NodeName {
 	lost := c.LastExit != nil && c.LastExit.Reason == sup.ExitNodeDown && c.Suspect == nil
-	if lost && m.recovering() {
+	if lost && (m.recovering() || m.allReturned(eligible)) {
 		return nil
 	}
 	return c.Avoid

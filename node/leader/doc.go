@@ -58,6 +58,7 @@
 //	failover                      probes, timeouts and NodeDown
 //	disconnect, unresponsive      keep commands of lost nodes; nodes that may be lost
 //	generation, cold_start        the waits after a restore, a lowered TTL and a full outage
+//	returns                       the wait for nodes that return together after other outages
 //	batch, log, activity          queued commands; building entries and handling their results
 //	parts, stage                  work and manifests that span several entries
 //	placer, placement             the slots that need a node; the choice of that node

@@ -44,7 +44,7 @@ type Future interface {
 type Options struct {
 	Machine Config
 	Clock   clock.Clock
-	// Wall is the wall clock in Unix ns, for display only.
+	// Wall is the wall clock in Unix ns. It is displayed, and suggests which nodes were lost together (S59a).
 	Wall func() int64
 	// View calls a function with the applied state, which does not change meanwhile.
 	View func(func(*fsm.State))

@@ -124,6 +124,7 @@ type Machine struct {
 	disconnects  disconnects  // keep commands on nodes that are down, and their orphans
 	shutdown     shutdown     // the stop order across leaving nodes
 	cold         coldStart    // the wait for nodes after a full outage
+	returns      returnWait   // the wait for nodes after other outages
 	checks       moveChecks   // whether the targets of moves can start the commands
 	unresponsive unresponsive // live nodes whose replicas do not count as serving
 

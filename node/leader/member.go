@@ -20,6 +20,8 @@ type stream struct {
 	hello              *lease.Hello // the Hello while it waits for a Bump to be applied, otherwise nil
 	session            sup.Session  // the session that the agent last reported
 	registering        bool         // a Register is queued or proposed
+	returning          bool         // the state knew the node before that Register
+	lostAt             int64        // the node's lostAt before that Register
 	restartStepPending bool         // a RestartStep is queued or proposed
 }
 
@@ -359,6 +361,8 @@ func (m *Machine) handleRegister(s *stream, r *fsm.Register) {
 		return
 	}
 	s.registering = true
+	previous := m.st.Node(r.Node)
+	s.returning, s.lostAt = previous != nil, lostAt(previous)
 	s.session = sup.Session{} // an agent registers only when it has no session
 	m.queues.agents = append(m.queues.agents, newItem(fsm.Command{Register: r}, s.id))
 }
@@ -397,6 +401,9 @@ func (m *Machine) registerApplied(it *item, res fsm.Result) {
 			v.expiry = max(v.expiry, m.now+m.downAfter())
 			m.recordContact(v)
 			m.orderAllSlots(v)
+			if s.returning {
+				m.noteReturn(n, s.lostAt)
+			}
 		}
 	case fsm.Stale:
 		a.Current, a.CannotResume = res.Session, res.CannotResume

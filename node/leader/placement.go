@@ -23,6 +23,8 @@ type entryPlan struct {
 	choices     []*choice                        // the values of classes, in a deterministic order
 	replicas    map[sup.Key]map[sup.NodeName]int // see withReplicas
 	countsByTag map[sup.Name]map[string]int      // each supervisor's children, by the value of its spread tag
+
+	firstChildren map[sup.Name]sup.ChildID // see startsFirst
 }
 
 // class identifies children that have the same eligible nodes (S28).
@@ -36,6 +38,9 @@ type choice struct {
 	eligible []sup.Candidate // sorted by name
 	problem  *sup.Problem    // set if no node is eligible and none is expected to become so
 	summary  string          // the problem in one line
+
+	expectsNode  bool // the leader is waiting for a node that would be eligible; see expectsNodeFor
+	onlyReturned bool // all eligible nodes have registered during that wait
 }
 
 func (w *entryPlan) full() bool {
@@ -65,6 +70,9 @@ func (w *entryPlan) place(t target) {
 	}
 	pl.releaseClaim(key)
 	from := w.choiceFor(t)
+	if w.waitsForReturns(t, from) {
+		return
+	}
 	eligible, problem, summary := w.withCapacity(t, from.eligible), from.problem, from.summary
 	if len(eligible) == 0 && len(from.eligible) > 0 { // in-flight placements fill the nodes; retry once they commit
 		pl.awaitsCommit = true
@@ -78,7 +86,7 @@ func (w *entryPlan) place(t target) {
 	if t.sel.Kind != sup.SelectCustom {
 		node, ok = w.choose(t, eligible)
 	} else if len(eligible) > 0 {
-		if node, problem = w.chooseCustom(t, withoutAvoided(eligible, m.nodesToAvoid(t.child))); problem != nil {
+		if node, problem = w.chooseCustom(t, withoutAvoided(eligible, m.nodesToAvoid(t.child, eligible))); problem != nil {
 			summary = problemLine(problem)
 		}
 		ok = node != ""
@@ -122,7 +130,7 @@ func (w *entryPlan) choose(t target, eligible []sup.Candidate) (sup.NodeName, bo
 		return to, true
 	}
 	lacking := m.lackImage(t, eligible)
-	eligible = withoutAvoided(w.withoutSelf(t, eligible), m.nodesToAvoid(t.child))
+	eligible = withoutAvoided(w.withoutSelf(t, eligible), m.nodesToAvoid(t.child, eligible))
 	eligible = withoutAvoided(eligible, lacking)
 	if t.spread != "" && !namesEligibleNode(t.sel, eligible) {
 		eligible = w.spread(t, eligible)
@@ -249,6 +257,9 @@ func (w *entryPlan) choiceFor(t target) *choice {
 	c := w.classes[k]
 	if c == nil {
 		c = w.m.findCandidates(t, k)
+		if pinnedAndPresent := k.pin != "" && len(c.eligible) > 0; !pinnedAndPresent && w.m.expectsNodeFor(t.child) {
+			c.expectsNode, c.onlyReturned = true, w.m.allReturned(c.eligible)
+		}
 		w.classes[k] = c
 		w.choices = append(w.choices, c)
 	}

@@ -100,6 +100,7 @@ func (w *world) step(evs ...Event) []Action {
 			if a.Entry, err = fsm.Decode(b); err != nil {
 				w.t.Fatal(err)
 			}
+			a.Entry.Wall = w.now
 			w.log = append(w.log, a)
 		case Wake:
 			w.wake = a.At
