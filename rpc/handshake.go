@@ -327,6 +327,11 @@ func (p *Port) connect(ctx context.Context, addr string, to sup.NodeName, g gree
 	ctx, cancel := context.WithTimeout(ctx, p.HandshakeTimeout()+g.Wait)
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)()
+	backsOff := p.backsOff(g.Class)
+	if backsOff && !p.backoff.allows(to, g.Class, time.Now()) {
+		return nil, fmt.Errorf("node %s is slow to finish handshakes, so this node waits before it dials again", to)
+	}
+	dialed := time.Now()
 	var raw net.Conn
 	if g.Via != "" {
 		raw, err = p.dialRelay(ctx, g.Via, to)
@@ -344,15 +349,20 @@ func (p *Port) connect(ctx context.Context, addr string, to sup.NodeName, g gree
 		raw.Close()
 		return nil, ErrClosed
 	}
-	if err := p.greet(ctx, c, addr, to, g); err != nil {
+	tlsEnded := func() {}
+	if backsOff {
+		// The kernel has answered the dial, so its duration is a round trip. Behind a tunnel it is less.
+		tlsEnded = p.backoff.watch(ctx, to, max(time.Since(dialed), p.RoundTrip()))
+	}
+	if err := p.greet(ctx, c, addr, to, g, tlsEnded); err != nil {
 		c.Close()
 		return nil, err
 	}
 	return c, nil
 }
 
-// greet is the dialer's side of the handshake.
-func (p *Port) greet(ctx context.Context, c *conn, addr string, to sup.NodeName, g greeting) (err error) {
+// greet is the dialer's side of the handshake. It calls tlsEnded when the part that TLS has in it is over.
+func (p *Port) greet(ctx context.Context, c *conn, addr string, to sup.NodeName, g greeting, tlsEnded func()) (err error) {
 	unhook := context.AfterFunc(ctx, func() { _ = c.raw.SetDeadline(time.Unix(1, 0)) })
 	defer func() {
 		if !unhook() && err == nil {
@@ -369,7 +379,9 @@ func (p *Port) greet(ctx context.Context, c *conn, addr string, to sup.NodeName,
 		}
 	}()
 	if p.tls != nil {
-		if err := c.tlsClient(ctx, p.clientTLS(to)); err != nil {
+		err := c.tlsClient(ctx, p.clientTLS(to))
+		tlsEnded()
+		if err != nil {
 			return p.tlsRefused(addr, to, err)
 		}
 		if !names(c.Conn.(*tls.Conn).ConnectionState(), to) {

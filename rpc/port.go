@@ -95,6 +95,7 @@ type Port struct {
 	ttl, rtt  atomic.Int64  // see SetTiming
 	term      atomic.Uint64 // see SetTerm
 	awaiting  atomic.Int32  // the calls of AwaitSync that have not returned
+	backoff   dialBackoff
 
 	ctx                      context.Context // ends with Close
 	cancel                   context.CancelFunc

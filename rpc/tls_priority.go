@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"crypto/tls"
+	"io"
 	"runtime"
 	"slices"
 
@@ -33,6 +34,9 @@ func (p *Port) serverTLS() *tls.Config {
 			case <-hello.Context().Done():
 				return nil, hello.Context().Err()
 			}
+		}
+		if _, hungUp := newSocketPoller(hello.Conn)(); hungUp {
+			return nil, io.EOF // after a pause, the queue is full of dials that have timed out
 		}
 		return p.tls.server(), nil
 	}}
