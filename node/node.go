@@ -119,6 +119,8 @@ type server struct {
 	applies atomic.Uint64 // number of applied entries
 	stalled atomic.Bool   // a write hangs while another server leads, so the replica stands still
 
+	computing chan struct{} // has a token for each list that is being computed; see answerInTurn
+
 	ctx    context.Context // canceled at shutdown or retirement
 	cancel context.CancelFunc
 	tasks  sync.WaitGroup

@@ -34,13 +34,30 @@ func (s *server) handleRead(ctx context.Context, q Query) (Answer, error) {
 	if q.Kind == QueryChanges && q.Manifest != nil {
 		return s.dryRun(ctx, q) // its downloads may take longer than the timeout
 	}
-	a, err := s.answer(q)
+	a, err := s.answerInTurn(ctx, q)
 	if err == nil && q.Kind == QueryCluster && q.Set != nil {
 		if err = s.CheckVersion(fsm.Command{Set: q.Set}); err == nil {
 			err = orNil(s.checkSettings(wait, q.Set))
 		}
 	}
 	return a, err
+}
+
+// answerInTurn is like answer, but computes at most one list for each processor at a time. Every goroutine that
+// computes delays Raft and the renewals, so a flood of requests could otherwise cost the leases. Lookups are cheap,
+// and messages depend on them, so they do not wait.
+func (s *server) answerInTurn(ctx context.Context, q Query) (Answer, error) {
+	switch q.Kind {
+	case QueryPlace, QueryChild, QueryCheckpoint, QueryNode, QueryCluster, QueryServers:
+		return s.answer(q)
+	}
+	select {
+	case s.computing <- struct{}{}:
+		defer func() { <-s.computing }()
+	case <-ctx.Done():
+		return Answer{}, ctx.Err()
+	}
+	return s.answer(q)
 }
 
 // answer reads the local replica.
@@ -132,7 +149,7 @@ func (s *server) readReplica(ctx context.Context, q Query) (Answer, error) {
 // answerFromReplica answers from this node's replica. A replica that is known to be behind reports what it has,
 // but does not claim that anything is absent.
 func (s *server) answerFromReplica(ctx context.Context, q Query) (Answer, error) {
-	a, err := s.answer(q)
+	a, err := s.answerInTurn(ctx, q)
 	if !claimsAbsence(q, err) {
 		return a, err
 	}

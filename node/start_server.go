@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"runtime"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
@@ -27,7 +28,7 @@ func (n *Node) openServer() (*server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &server{node: n, replica: r}
+	s := &server{node: n, replica: r, computing: make(chan struct{}, runtime.GOMAXPROCS(0))}
 	s.election = election.New(n.peers, r, n.log, s.electionConfig())
 	s.time = &agreedtime.Sampler{Clock: n.clock, Voters: r.Voters, Read: n.readClock}
 	s.members = membership.New(n.peers, r, s.election, n.router, n.cfg.Version, n.log)
