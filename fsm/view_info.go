@@ -21,6 +21,7 @@ func (s *State) Info(n sup.Name) (sup.Info, bool) {
 		info.Health = new(s.Health(n))
 		s.addProgress(&info, s.supervisors.Get(n))
 		info.RetainedKeys = s.RetainedKeys(n)
+		info.Advice = s.appendAdvice(nil, s.supervisors.Get(n))
 	}
 	return info, ok
 }

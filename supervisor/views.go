@@ -66,6 +66,8 @@ type Info struct {
 	Queued     int         `json:"queued,omitempty" doc:"Number of requests that wait for the supervisor's operation in progress." since:"8"`
 
 	RetainedKeys []RetainedKeys `json:"retained_keys,omitempty" doc:"The 100 largest removed supervisors in the tree whose keys are retained." since:"8"`
+
+	Advice []string `json:"advice,omitempty" output:"none" doc:"Up to 16 suggestions about the tree that are not problems, such as to rebalance replicas that all run on one node." since:"11"`
 }
 
 // RetainedKeys describes the keys with saved state that have outlived their supervisor. They return when a

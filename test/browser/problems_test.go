@@ -109,6 +109,24 @@ func TestLostHostMakesOneCard(t *testing.T) {
 		`[...document.querySelectorAll(".problem > div > .what")].map((a) => a.innerText).join() === "Node n3 is down,shop/unrelated is down"`)
 }
 
+func TestReplicasOnOneNodeAreAdviceAndNoProblem(t *testing.T) {
+	t.Parallel()
+	c := start(t)
+	c.Run("supnode nodes drain n2 --wait && supnode nodes drain n3 --wait")
+	c.ask("POST", "/v1/supervisors", `{"name": "shop", "selector": "spread", "children": [
+		{"id": "web", "count": 3, "command": "/bin/sh", "args": ["-c", "exec sleep 1000"]}]}`)
+	c.Run("supnode nodes undrain n2 && supnode nodes undrain n3")
+	const advice = "3 replicas of shop/web run on n1"
+	c.Run("supnode status", "advice: all "+advice, "supnode nodes rebalance")
+	c.Run("supnode status shop", "healthy", "advice: all "+advice)
+	b := open(t, c.page("n1"))
+	b.sees(".advice", advice)
+	b.sees("h1", "Cluster is healthy")
+
+	c.Run("supnode nodes rebalance")
+	b.until("the advice is gone", `!document.querySelector(".advice")`)
+}
+
 func TestFailedStartShowsItsErrorLine(t *testing.T) {
 	t.Parallel()
 	c := startNodes(t, 1)

@@ -68,6 +68,7 @@ func (c *command) describeWorkloads(ctx context.Context, hasLeader bool) (text s
 	}
 	var sum supervisor.Health
 	var starts []supervisor.SlowStart
+	var advice []string
 	failed := 0
 	for _, s := range sups {
 		h := s.Health
@@ -77,7 +78,7 @@ func (c *command) describeWorkloads(ctx context.Context, hasLeader bool) (text s
 		if _, nested := s.Name.Parent(); nested {
 			continue
 		}
-		starts = append(starts, s.SlowStarts...)
+		starts, advice = append(starts, s.SlowStarts...), append(advice, s.Advice...)
 		sum.Ready += h.Ready
 		sum.Desired += h.Desired
 		sum.Crashing += h.Crashing
@@ -91,7 +92,15 @@ func (c *command) describeWorkloads(ctx context.Context, hasLeader bool) (text s
 	}
 	counts := append([]string{fmt.Sprintf("%d/%d children ready", sum.Ready, sum.Desired)}, describe.UnusualCounts(&sum)...)
 	text = strings.Join(counts, ", ") + describe.When(failed > 0, "; "+textutil.Count(failed, "app has", "apps have")+" failed")
-	return text + lastProbes(starts), true
+	return text + lastProbes(starts) + adviceLines(advice), true
+}
+
+// adviceLines returns further lines for a row.
+func adviceLines(advice []string) (lines string) {
+	for _, text := range advice[:min(len(advice), maxUnhealthy)] {
+		lines += "\nadvice: " + text
+	}
+	return lines
 }
 
 // lastProbes returns further lines for a row. They add what only operators may read to the problems of slow starts.

@@ -82,7 +82,7 @@ func (c *command) printAppStatus(ctx context.Context) error {
 		return session.Pairs(c.Out, [][2]string{
 			{"problems", c.describeProblems(ctx, node.Status{})},
 			{"status", describe.Status(s)},
-			{"health", describe.Health(s.Health) + lastProbes(s.SlowStarts)},
+			{"health", describe.Health(s.Health) + lastProbes(s.SlowStarts) + adviceLines(s.Advice)},
 			{"ready", describe.ReadyCount(s.Health)},
 			{"rollout", describe.Rollout(s.Rollout)},
 			{"jobs", c.describeJobs(ctx, true)},

@@ -4,7 +4,7 @@ import { can, get, stale } from "./api.js";
 import { backupState } from "./backups.js";
 import { abbreviated, badge, empty, facts, intensityMeter, muted, nodeLink, section, supervisorLink, withCode } from "./components.js";
 import { h } from "./dom.js";
-import { age, bytes, clock, duration, parseDuration } from "./format.js";
+import { age, bytes, capitalize, clock, duration, parseDuration } from "./format.js";
 import { hasFailed, isStale, kindLevel, supervisorStatusOf } from "./health.js";
 import { resource } from "./poll.js";
 import { routeLink, traffic } from "./ports.js";
@@ -52,12 +52,17 @@ const columns = [
   { title: "Recent restarts", cell: (s) => [intensityMeter(s), muted(` in ${duration(parseDuration(s.restart_intensity.within))}`)] },
 ];
 
+/** Lists the servers' advice about supervisors. It is not a problem, so it has no level. */
+export const adviceList = (supervisors) => !isStale()
+  && supervisors.flatMap((s) => s.advice ?? []).slice(0, maxInSummary).map((text) => h("p", { class: "muted advice" }, withCode(capitalize(text))));
+
 export function appList() {
   const all = [...store.supervisors.values()].filter((s) => isTopLevel(s) && (s.status !== "stopped" || hasFailed(s)));
   return section("Apps", h("a", { href: link.children() }, "All children"),
     all.length > 0 ? table("Apps", columns, all.sort((a, b) => (a.name < b.name ? -1 : 1)).slice(0, maxApps), (s) => s.name)
       : empty("No apps are running. ", can("apply-manifest") && h("a", { href: link.editor() }, "Apply a manifest")),
-    all.length > maxApps && h("p", { class: "more" }, h("a", { href: link.children() }, `and ${all.length - maxApps} more`)));
+    all.length > maxApps && h("p", { class: "more" }, h("a", { href: link.children() }, `and ${all.length - maxApps} more`)),
+    adviceList(all));
 }
 
 /** Viewers cannot read the history, so they see only what the last rollout reveals. */

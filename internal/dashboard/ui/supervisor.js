@@ -1,6 +1,6 @@
 import { childActions, hasVersion3, supervisorActions } from "./actions.js";
 import { can } from "./api.js";
-import { appSummary } from "./apps.js";
+import { adviceList, appSummary } from "./apps.js";
 import { badge, facts, intensityMeter, linkButton, muted, notFound, pageHeader, section, strategies, strategyIcon, supervisorLink } from "./components.js";
 import { h } from "./dom.js";
 import { eventSection } from "./events.js";
@@ -29,6 +29,7 @@ export function supervisorView([name], signal) {
         header(s),
         h("p", { class: "status-line" }, badge(supervisorStatusOf(s)), s.reason && muted(` (${sanitize(humanize(s.reason))})`)),
         problemList(problems),
+        adviceList([s]),
         hasFailed(s) && !problems.some((p) => p.subject === name && p.crash) && h("p", {}, describeFailure(s)),
         rolloutPanel(s),
         summary && summary(s),

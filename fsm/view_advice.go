@@ -1,0 +1,59 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// maxAdvice bounds Info.Advice.
+const maxAdvice = 16
+
+// appendAdvice names the sets in a supervisor's tree whose replicas should be spread, but are all on one node. That
+// happens if the other nodes return late from an outage. sv may be nil.
+func (s *State) appendAdvice(advice []string, sv *supervisor) []string {
+	if sv == nil || len(sv.replicas.members)+sv.subs == 0 {
+		return advice
+	}
+	seen := map[sup.ChildID]bool{"": true}
+	for c := range sv.children.All() {
+		switch set := c.Spec.ReplicaOf; {
+		case len(advice) == maxAdvice:
+			return advice
+		case c.IsSupervisor():
+			advice = s.appendAdvice(advice, s.subtree(c))
+		case !seen[set] && c.Phase == Running:
+			seen[set] = true
+			if n := sv.replicasBeside(c); n > 1 && s.wouldSpread(c) {
+				advice = append(advice, fmt.Sprintf("all %d replicas of %s run on %s; to spread them, run `supnode nodes rebalance`",
+					n, c.Key.Supervisor.Sub(set), c.Node))
+			}
+		}
+	}
+	return advice
+}
+
+// replicasBeside counts the placed replicas of the set of c if they all stay on its node, and otherwise returns 0.
+func (sv *supervisor) replicasBeside(c *Child) (n int) {
+	for id := range sv.replicas.members[c.Spec.ReplicaOf] { // any order: a count
+		switch replica := sv.children.Get(id); {
+		case replica.Toward != "", replica.Node != "" && replica.Node != c.Node:
+			return 0
+		case replica.Node != "":
+			n++
+		}
+	}
+	return n
+}
+
+// wouldSpread reports whether PlanRebalance would move c, whose node has all replicas of its set.
+func (s *State) wouldSpread(c *Child) bool {
+	if s.Selector(c).Kind != sup.SelectSpread || s.Node(c.Node).Status != MemberUp || !s.isMovable(c) || !s.isFreelyPlaced(c) {
+		return false
+	}
+	b := balance{s: s}
+	return slices.ContainsFunc(s.members, func(m *member) bool {
+		return m.node.Name != c.Node && m.node.Status == MemberUp && b.fits(c, &nodeLoad{node: m.node})
+	})
+}
