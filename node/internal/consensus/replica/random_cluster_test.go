@@ -34,6 +34,7 @@ type randomCluster struct {
 	tasks   sync.WaitGroup
 	calm    atomic.Bool             // no message or write suffers a fault
 	voting  chan ballot             // signaled when a request for a vote arrives
+	freezes atomic.Int64            // the calls of FreezeLog
 	serial  atomic.Int64            // distinguishes proposals and directories
 	hung    atomic.Pointer[process] // exchanges no messages and keeps its connections open, until it crashes
 
@@ -62,6 +63,7 @@ type process struct {
 	disk         *virtual.Disk
 	host         *virtual.Process
 	snapshotting atomic.Bool
+	freezing     atomic.Bool
 	audited      uint64 // index; guarded by checker.mu
 }
 

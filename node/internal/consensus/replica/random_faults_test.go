@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/rpc"
 )
 
@@ -225,6 +226,8 @@ func (c *randomCluster) injectFault(during ballot) {
 		}
 	case membership:
 		c.changeMembership(p)
+	case logFreeze:
+		c.freezeLog(p)
 	case slowDisk:
 		write, shared := c.upTo(c.maxSlowDisk), c.chance(0.5)
 		for _, other := range c.servers {
@@ -262,6 +265,26 @@ func (c *randomCluster) takeSnapshot(p *process) {
 	c.tasks.Go(func() {
 		defer p.snapshotting.Store(false)
 		_, _ = p.snapshot(p.ctx, trailing, p.busy.Pacer) // Raft refuses some, as during a membership change
+	})
+}
+
+// freezeLog freezes the leader's log for a while. As in a transfer, a candidate may start an election meanwhile.
+func (c *randomCluster) freezeLog(candidate *process) {
+	leader := c.leader()
+	if leader == nil || leader.freezing.Swap(true) {
+		return
+	}
+	c.freezes.Add(1)
+	c.tasks.Go(func() {
+		defer leader.freezing.Store(false)
+		last, resume := leader.FreezeLog(c.upTo(100 * time.Millisecond))
+		defer resume()
+		c.note(leader.id, "FREEZE", last)
+		if candidate != leader && c.chance(0.5) {
+			c.note(candidate.id, "TIMEOUT NOW")
+			c.tasks.Go(func() { candidate.TimeoutNow(candidate.ctx, candidate.id) })
+		}
+		poll.Sleep(leader.ctx, c.upTo(2*randomElectionTimeout))
 	})
 }
 

@@ -32,7 +32,7 @@ func TestRandomFaults(t *testing.T) {
 	case machine.RaceDetector:
 		schedules = 6
 	}
-	var commits, leaders int
+	var commits, leaders, freezes int
 	for i := range schedules {
 		seed := machine.FirstSeed() + i
 		p := anyProfile(rand.New(rand.NewPCG(seed, 1)))
@@ -46,8 +46,12 @@ func TestRandomFaults(t *testing.T) {
 			t.Fatalf("seed %d, %+v\n%s", seed, p, c.report())
 		}
 		commits, leaders = commits+len(c.committed), leaders+len(c.leaders)
+		freezes += int(c.freezes.Load())
 	}
-	t.Logf("%d schedules, %d committed entries, %d leaders", schedules, commits, leaders)
+	t.Logf("%d schedules, %d committed entries, %d leaders, %d frozen logs", schedules, commits, leaders, freezes)
+	if schedules >= uint64(2*len(biasedProfiles)) && freezes == 0 {
+		t.Error("the search never froze a log")
+	}
 }
 
 func TestRandomFaultsFindMutants(t *testing.T) {
@@ -94,7 +98,8 @@ const (
 	snapshot
 	crash
 	membership
-	slowDisk // never ends
+	slowDisk  // never ends
+	logFreeze // as in a leadership transfer
 )
 
 // profile holds the rates of one schedule. Rates that vary between schedules find more than fixed ones.
@@ -120,7 +125,7 @@ func oneOf[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values
 
 func anyProfile(r *rand.Rand) profile {
 	rate := func() float64 { return oneOf(r, 0.01, 0.05, 0.2, 0.6) }
-	return profile{
+	p := profile{
 		size:   oneOf(r, 3, 3, 3, 4, 5),
 		delays: [kinds]float64{rate(), rate(), rate(), rate()}, drops: oneOf(r, 0, 0.02, 0.1, 0.3), repeats: oneOf(r, 0.02, 0.2),
 		slowWrites: oneOf(r, 0, 0.05, 0.3, 0.8), maxDelay: oneOf(r, 200*ms, 600*ms, 1500*ms), maxWrite: oneOf(r, 50*ms, 200*ms, 1000*ms),
@@ -133,6 +138,8 @@ func anyProfile(r *rand.Rand) profile {
 		atVotes: oneOf(r, 0, 0.5), storm: oneOf(r, 2*time.Second, 10*time.Second), shortTimeouts: oneOf(r, 0, 0, 0.4),
 		maxSlowDisk: oneOf(r, 400*ms, 1500*ms), hangs: oneOf(r, 0, 0.5),
 	}
+	p.weights[logFreeze] = oneOf(r, 0, 1, 4)
+	return p
 }
 
 // These profiles favor the conditions of known faults. Every event remains random.
@@ -166,7 +173,14 @@ var (
 		size: 3, weights: map[action]int{isolation: 1, oneWayCuts: 1, snapshot: 4, crash: 1}, hangs: 0.5,
 		faultGap: 100 * ms, writeGap: 50 * ms, storm: 10000 * ms,
 	}
-	biasedProfiles = []profile{lateMessages, slowVoters, lostCandidates, splitElections, manySnapshots, slowDisks, hungTransfers}
+	frozenLogs = profile{
+		size: 3, delays: [kinds]float64{otherKind: 0.2}, maxDelay: 300 * ms, repeats: 0.2, slowWrites: 0.5, maxWrite: 200 * ms,
+		weights:  map[action]int{logFreeze: 6, oneWayCuts: 1, snapshot: 1, crash: 1},
+		faultGap: 300 * ms, writeGap: 20 * ms, storm: 10000 * ms,
+	}
+	biasedProfiles = []profile{
+		lateMessages, slowVoters, lostCandidates, splitElections, manySnapshots, slowDisks, hungTransfers, frozenLogs,
+	}
 )
 
 // scheduleLength is the virtual time after which a schedule begins no further storm.
