@@ -28,7 +28,7 @@ func TestAppUnderFaults(t *testing.T) {
 	if err := CheckMachine(); err != nil {
 		t.Skip(err)
 	}
-	steps, err := Select("deploy,power-cut-all,partition-host,restore,lose-majority")
+	steps, err := Select("deploy,power-cut-all,power-cut-all-computing,partition-host,restore,lose-majority")
 	expect.NoError(t, err)
 	dir := t.TempDir()
 	o := Options{Binary: harness.Supnode(t), Seed: 1, Steps: steps, Hold: 5 * time.Second, TTL: 10 * time.Second}

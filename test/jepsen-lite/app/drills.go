@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/supnode/supnode/test/jepsen-lite/app/judge"
@@ -19,6 +20,7 @@ var drills = []Step{
 	{"restore-failing", "restore a backup whose data the repository has lost", isolated, noHost, (*world).restoreLostBackup},
 	{"lose-majority", "cut all hosts off from each other, and visit the database's host", disruptive, databaseHost, (*world).loseMajority},
 	{"boot-alone", "cut the power of all hosts, and boot one long before the others", disruptive, oneHost, (*world).bootAlone},
+	{"power-cut-all-computing", "cut the power of all hosts, whose replicas then compute for 45 s together", disruptive, noHost, (*world).bootComputing},
 }
 
 // deployWithStalledDisk expects a server whose Raft log is behind to send its visitors to the new replicas.
@@ -115,6 +117,52 @@ func (w *world) bootAlone(first *host, hold time.Duration) error {
 		return err
 	}
 	return w.operate("supnode rm --force blog")
+}
+
+// startWork is the CPU time of each replica's start in bootComputing. The three replicas share one processor, so
+// together they need longer than the default init_timeout.
+const startWork = 15 * time.Second
+
+// bootComputing expects that no replica is killed for waiting for a processor after a power cut.
+func (w *world) bootComputing(_ *host, hold time.Duration) error {
+	if err := together(w.hosts, func(_ int, h *host) error { return h.powerOff(w.ctx) }); err != nil {
+		return err
+	}
+	w.sleep(hold)
+	w.computing.begun.Store(0)
+	w.computing.finished.Store(0)
+	w.computing.enabled.Store(true)
+	defer w.computing.enabled.Store(false)
+	if err := together(w.hosts, func(_ int, h *host) error { return h.powerOn(w.ctx) }); err != nil {
+		return err
+	}
+	err := w.retry(func() error {
+		if begun, finished := w.computing.begun.Load(), w.computing.finished.Load(); begun == 0 || finished < begun {
+			return fmt.Errorf("%d of %d starts of replicas have finished their work", finished, begun)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return w.awaitRecovery()
+}
+
+// computingStarts makes the replicas compute when they start, and counts those starts.
+type computingStarts struct {
+	enabled         atomic.Bool
+	begun, finished atomic.Int32
+}
+
+// ServeHTTP answers a replica's GET with the CPU time of its start. The replica posts once it has used that time.
+func (c *computingStarts) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	switch {
+	case r.Method == http.MethodPost:
+		c.finished.Add(1)
+	case c.enabled.Load():
+		c.begun.Add(1)
+		fmt.Fprint(w, startWork)
+	}
 }
 
 // checkRemembersApps returns nil if a host without a leader calls the apps unavailable, as opposed to unknown.

@@ -88,6 +88,7 @@ for i in 1 2 3; do curl -fsS 127.0.0.1:8055/add-a -d '{"host": "n'$i'.example.co
 func (w *world) internetHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/pay", func(http.ResponseWriter, *http.Request) {})
+	mux.Handle("/work", &w.computing)
 	mux.HandleFunc("/heartbeat", func(http.ResponseWriter, *http.Request) {
 		w.record(func(h *judge.History, now judge.Time) { h.Heartbeats = append(h.Heartbeats, now) })
 	})

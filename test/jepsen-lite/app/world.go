@@ -36,6 +36,8 @@ type world struct {
 	lastBackup    judge.Time  // when the operator last asked for a backup and got it
 	failedRollout *judge.Span // of the last apply or rollback, if it failed
 
+	computing computingStarts
+
 	mu      sync.Mutex
 	history judge.History
 	sampled judge.Time // history.Busy is complete up to this time

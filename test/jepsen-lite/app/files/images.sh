@@ -41,6 +41,7 @@ push db "library/$1" 'USER postgres' "VOLUME $data" "ENV PGDATA=$data" "ENV PATH
 populate web /mnt/bin/web
 name=${2#*/}
 for version in "${name#*:}" next crashing failing migrating; do
-  push web "${name%:*}:$version" "ENV VERSION=$version" 'ENV PGSSLMODE=disable' 'ENV PROVIDER=http://10.0.0.254/pay' 'CMD ["/mnt/bin/web"]'
+  push web "${name%:*}:$version" "ENV VERSION=$version" 'ENV PGSSLMODE=disable' 'ENV PROVIDER=http://10.0.0.254/pay' \
+    'ENV WORK=http://10.0.0.254/work' 'CMD ["/mnt/bin/web"]'
 done
 rm -r db web

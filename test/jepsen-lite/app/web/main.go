@@ -35,6 +35,7 @@ func main() {
 	case "failing":
 		lastSignal.Store(syscall.SIGUSR1)
 	}
+	computeIfAsked(os.Getenv("WORK"))
 	connector, err := pq.NewConnector(cmp.Or(os.Getenv("DATABASE_URL"), "host=db user=postgres password="+os.Getenv("DB_PASSWORD")))
 	if err != nil {
 		log.Fatal(err)
