@@ -84,6 +84,8 @@ var otherExamples = map[string]map[string]string{
 	},
 	"containers.md": {
 		"name: shop":      "TestContainerExamples",
+		"supnode apply":   "TestContainerExamples",
+		"shop: applied":   "TestContainerExamples",
 		"image: nginx":    "TestContainerExamples",
 		"apt-get install": "TestHostsOverSSH",
 		"containers:":     "TestHostsOverSSH",

@@ -58,10 +58,10 @@ fits() {
   local input pattern
   input=$(cat)
   echo "$input"
-  pattern=$(tr -s ' ' <<< "$1" | sed 's/[][\\*?()]/\\&/g')
+  pattern=$(tr -s ' ' <<< "$1" | sed 's/^ //; s/[][\\*?()]/\\&/g')
   pattern=${pattern//$'…\n'/…}
   pattern=${pattern//$'\n…'/…}
-  [[ $(tr -s ' ' <<< "$input") == ${pattern//…/*} ]] || { echo "the page says: $1"; false; }
+  [[ $(tr -s ' ' <<< "$input" | sed 's/^ //') == ${pattern//…/*} ]] || { echo "the page says: $1"; false; }
 }
 
 # script_at PATH TEXT installs a shell script.

@@ -98,7 +98,7 @@ exec httpd -f -p 5432
 	const replace = "supnode stop --now shop; supnode apply --watch 0 "
 	h.Run(replace + "names.yaml")
 	h.Await("busybox wget -qO- 127.0.0.1:8080/cgi-bin/login", "accepted p4ss")
-	h.Run(replace + "containers.yaml")
+	h.Run("supnode stop --now shop; mv containers.yaml shop.yaml; "+s.guideBlock("containers", "supnode apply"), "shop: applied shop.yaml")
 	h.Await("busybox wget -qO- 127.0.0.1:8080", "web")
 	h.Run("supnode apply --watch 0 nginx.yaml")
 	s.Contains(h.Run("supnode exec nginx/web -- cat /usr/share/nginx/html/index.html /etc/nginx/nginx.conf"), "the site", "the config")

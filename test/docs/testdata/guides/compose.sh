@@ -3,7 +3,7 @@ example 'name: shop' > compose.yaml
 install -D -m 644 <(echo FROM scratch) web/Dockerfile
 touch app.env
 export DB_PASSWORD=example
-supnode validate compose.yaml
+shows 'supnode validate'
 
 sed -i 's/^  redis:$/&\n    cap_drop: [ALL]\n    ports: ["53:53\/udp"]/' compose.yaml
 (supnode validate compose.yaml 2>&1 || echo "status $?") | has cap_drop | has udp | has "status 2"
