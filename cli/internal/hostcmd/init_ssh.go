@@ -144,11 +144,11 @@ func (s *setup) decide(ctx context.Context, situation provision.Situation, targe
 		return nil, refusal
 	}
 	if s.probeErr != nil {
+		reason := "The cluster does not answer, so this plan only starts it."
 		if session.IsExpired(s.probeErr) {
-			fmt.Fprintln(s.Out, "The cluster does not answer with a valid certificate, so this plan only restores its servers. Another plan follows when it answers.")
-		} else {
-			fmt.Fprintln(s.Out, "The cluster does not answer, so this plan only starts it. Another plan follows when it answers.")
+			reason = "The cluster does not answer with a valid certificate, so this plan only restores its servers."
 		}
+		fmt.Fprintln(s.Out, reason, "Another plan follows when it answers.")
 		if err := askHosts(ctx, targets, &situation); err != nil {
 			return nil, err
 		}
@@ -254,8 +254,9 @@ func (s *setup) renewContexts() error {
 
 // awaitAnswer ends a partial round. It does not wait for an expired certificate that the round has left in place.
 func (s *setup) awaitAnswer(ctx context.Context, cluster *runningCluster) error {
-	mayHelp := func(c provision.Change) bool { return c.Certify != nil || c.Start || c.Restart }
-	if session.IsExpired(s.probeErr) && !s.hasRenewed && !s.hasRenewedContext && !slices.ContainsFunc(s.decision.Changes, mayHelp) {
+	affectsNode := func(c provision.Change) bool { return c.Certify != nil || c.Start || c.Restart }
+	hasActed := s.hasRenewed || s.hasRenewedContext || slices.ContainsFunc(s.decision.Changes, affectsNode)
+	if session.IsExpired(s.probeErr) && !hasActed {
 		return fmt.Errorf("no certificate was renewed: %w", s.probeErr)
 	}
 	err := cluster.awaitNodes(ctx)

@@ -19,8 +19,8 @@ const AdminSocket = "/run/supnode/admin.sock"
 // defaultACME is routes.acme of a server.
 const defaultACME = `{directory: "https://acme-v02.api.letsencrypt.org/directory"}`
 
-// A full event history of the default size takes a server of less than smallServer a large part of its
-// memory, so the hosts of its cluster get smallHistory.
+// On a server with less memory than smallServer, a full event history of the default size takes a large
+// part of it, so the hosts of its cluster get smallHistory.
 const (
 	smallServer           = 2 << 30
 	smallHistory sup.Size = 8 << 20

@@ -424,7 +424,8 @@ func (d *decider) planFiles(c *Change) (err error) {
 	c.servers = d.serversFor(c.Name, files.settings().Cluster.Servers)
 	if files.Config == "" {
 		containers := slices.ContainsFunc(d.servers, func(s server) bool { return d.files(s.Name).settings().allowsAnyImage() })
-		files.Config = string(nodeConfig(c.Node, c.servers, sharedSettings{*cmp.Or(d.Containers, &containers), d.hasSmallHistory()}))
+		shared := sharedSettings{containers: *cmp.Or(d.Containers, &containers), smallHistory: d.hasSmallHistory()}
+		files.Config = string(nodeConfig(c.Node, c.servers, shared))
 	}
 	if c.Fresh && !c.Server { // the directory may be that of a former server
 		files.Config = withoutBlock(files.Config, "secrets")

@@ -290,7 +290,7 @@ func (d *decider) checkNewCertificate(c Change, h Inspected) error {
 			return fmt.Errorf("cannot install the CA certificate: %w", err)
 		}
 	case !h.usesOwnFiles():
-	case isDue(next, d.clock(h)) && next.NotAfter.Before(h.Certificate.NotAfter) && !isDue(h.Certificate, d.clock(h)):
+	case isDue(next, d.clock(h)) && !isDue(h.Certificate, d.clock(h)):
 		err = fmt.Errorf("it would expire on %s, long before the current one; %s", day(next.NotAfter), d.bothClocks(h))
 	default:
 		err = d.checkAccepted(h, next, d.ca, d.trusted(h, c.Renewal))
@@ -307,13 +307,16 @@ func (d *decider) hasExpired(h Inspected) bool {
 		return false
 	}
 	expired := func(c *x509.Certificate) bool { return d.clock(h).After(c.NotAfter) }
-	cas := certfile.Parse(h.CAFile)
-	return expired(h.Certificate) || certfile.IssuerOf(h.Certificate, cas) != nil && certfile.IssuerOf(h.Certificate, slices.DeleteFunc(cas, expired)) == nil
+	isForeign := func(ca *x509.Certificate) bool { return h.Certificate.CheckSignatureFrom(ca) != nil }
+	issuers := slices.DeleteFunc(certfile.Parse(h.CAFile), isForeign)
+	allIssuersExpired := len(issuers) > 0 && len(slices.DeleteFunc(issuers, expired)) == 0
+	return expired(h.Certificate) || allIssuersExpired
 }
 
 // endsExpiry reports whether the cluster does not answer, and an expired server gets new certificates.
 func (d *decider) endsExpiry() bool {
-	return d.result.Partial && slices.ContainsFunc(d.Hosts, func(h Inspected) bool { return d.hasExpired(h) && d.renewals[h.Name].Any() })
+	recovers := func(h Inspected) bool { return d.hasExpired(h) && d.renewals[h.Name].Any() }
+	return d.result.Partial && slices.ContainsFunc(d.Hosts, recovers)
 }
 
 // awaitsRenewal reports whether a host is an agent that cannot start until the cluster has been asked about it.
