@@ -74,7 +74,7 @@ func (h Inspected) check() error {
 		}
 		current = h.settings().host()
 	} else if h.HasData || h.HasCertificates && h.Certificate == nil {
-		return errors.New("the host has the keys or data of a node that this directory does not know. " + LostDirectoryAdvice +
+		return errors.New("the host has the keys or data of another node. " + LostDirectoryAdvice +
 			" To reuse the host for another cluster, see docs/guides/remove.md")
 	}
 	for _, port := range []int{h.Port, h.AdminPort()} {
