@@ -28,6 +28,7 @@ type bank struct {
 type deposit struct {
 	ID       int
 	From, To string
+	Keyed    bool // it has an idempotency key
 	Acked    bool
 	Refused  bool // the caller was told that it had no effect
 	Retried  bool // by the audit
@@ -46,9 +47,12 @@ var (
 
 const accounts = "app/accounts"
 
-func (w *whole) bank() workload {
+func (w *whole) bank() []workload {
 	b := &bank{whole: w}
-	return workload{name: "deposits", behaviors: b.accountBehavior, use: b.deposit, audit: b.audit}
+	return []workload{
+		{name: "deposits", behaviors: b.accountBehavior, use: b.deposit, audit: b.audit},
+		{name: "impatient deposits", use: b.depositImpatiently},
+	}
 }
 
 func (b *bank) accountBehavior(*process) []actor.Behavior {
@@ -92,25 +96,16 @@ func (b *bank) accountBehavior(*process) []actor.Behavior {
 func accountRef(n *Node, key string) actor.Ref { return n.Ref(accounts, sup.ChildID(key)).OrStart() }
 
 func (b *bank) deposit(ctx context.Context, p *process) error {
-	b.mu.Lock()
-	d := deposit{ID: len(b.deposits), From: pick(b.randomCluster, "a", "b", "c"), To: pick(b.randomCluster, "b", "c", "d")}
-	b.deposits = append(b.deposits, d)
-	b.mu.Unlock()
-
-	keyed := d.hasKey()
+	keyed := b.chance(0.5)
+	d := b.newDeposit(pick(b.randomCluster, "a", "b", "c"), keyed)
 	send := func(ctx context.Context, p *process) error { return b.send(ctx, p.node.Load(), d) }
-	first, cancel := context.WithTimeout(ctx, b.patience(d))
-	defer cancel()
-	err := send(first, p)
+	err := send(ctx, p)
 	unanswered, ok := errors.AsType[*actor.NoAnswerError](err)
 	b.mu.Lock()
 	if p.alive.Err() == nil {
 		b.deposits[d.ID].Acked, b.deposits[d.ID].Refused = err == nil, ok && !unanswered.Begun && !keyed
 	}
 	b.mu.Unlock()
-	if keyed && wasUnsent(err) {
-		b.note("%s", keyedCallUnsent)
-	}
 	if keyed && b.stays(p) && err == nil {
 		err = send(ctx, p) // gets the stored reply
 	}
@@ -128,19 +123,44 @@ func (b *bank) deposit(ctx context.Context, p *process) error {
 	return fmt.Errorf("%+v lacks its credit or its alarm", d)
 }
 
-func (d deposit) hasKey() bool { return d.ID%2 == 0 }
-
-// patience returns the timeout of a deposit's first attempt. A short one ends while the call waits for a dial, or
-// for a reply, and only in the first case may a retry send it again.
-func (b *bank) patience(d deposit) time.Duration {
-	if d.hasKey() && !b.faultless.Load() && b.chance(0.5) {
-		return b.upTo(b.ttl / 2)
+// depositImpatiently makes deposits with a key and a short deadline, which keep the accounts running. The deadline
+// can pass while a call waits for a dial or for its reply, and only in the first case may a retry send it again.
+// Their failures are expected, so only the audit judges them.
+func (b *bank) depositImpatiently(ctx context.Context, p *process) error {
+	var clients sync.WaitGroup
+	for _, from := range []string{"a", "b", "c"} {
+		clients.Go(func() {
+			for n := 0; n < 4 && poll.Sleep(ctx, b.upTo(250*time.Millisecond)); n++ {
+				b.attemptOnce(ctx, p, b.newDeposit(from, true))
+			}
+		})
 	}
-	return requestTimeout
+	clients.Wait()
+	return nil
+}
+
+func (b *bank) attemptOnce(ctx context.Context, p *process, d deposit) {
+	ctx, cancel := context.WithTimeout(ctx, b.upTo(b.ttl/2))
+	defer cancel()
+	err := b.send(ctx, p.node.Load(), d)
+	if wasUnsent(err) {
+		b.note("%s", keyedCallUnsent)
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.deposits[d.ID].Acked = err == nil && p.alive.Err() == nil
+}
+
+func (b *bank) newDeposit(from string, keyed bool) deposit {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	d := deposit{ID: len(b.deposits), From: from, To: pick(b.randomCluster, "b", "c", "d"), Keyed: keyed}
+	b.deposits = append(b.deposits, d)
+	return d
 }
 
 func (b *bank) send(ctx context.Context, n *Node, d deposit) error {
-	if d.hasKey() {
+	if d.Keyed {
 		ctx = WithIdempotencyKey(ctx, fmt.Sprint("deposit", d.ID))
 	}
 	reply, err := depositCall.Call(ctx, accountRef(n, d.From), deposit{ID: d.ID, From: d.From, To: d.To})
@@ -157,12 +177,15 @@ func wasUnsent(err error) bool { return err != nil && strings.Contains(err.Error
 // the stored error of an attempt that was never sent.
 func (b *bank) retryFailed(ctx context.Context, n *Node) error {
 	for i, d := range b.deposits {
-		if !d.hasKey() || d.Acked || d.Retried {
+		if !d.Keyed || d.Acked || d.Retried {
 			continue
 		}
 		err := b.send(ctx, n, d)
 		if wasUnsent(err) || ctx.Err() != nil {
 			return fmt.Errorf("the retry of %+v failed: %w", d, err)
+		}
+		if err == nil {
+			b.note("%s", keyedCallRetried)
 		}
 		b.deposits[i].Acked, b.deposits[i].Retried = err == nil, true
 	}

@@ -117,7 +117,10 @@ type workload struct {
 
 func newWhole(seed uint64) *whole {
 	w := &whole{seed: seed, scenario: scenarios[seed%uint64(len(scenarios))]}
-	w.workloads = []workload{w.tree(), w.bank(), w.casts(), w.monitors(), w.names(), w.events(), w.subscribers(), w.staleReads(), w.functions()}
+	w.workloads = slices.Concat(
+		[]workload{w.tree()}, w.bank(),
+		[]workload{w.casts(), w.monitors(), w.names(), w.events(), w.subscribers(), w.staleReads(), w.functions()},
+	)
 	return w
 }
 
