@@ -38,6 +38,7 @@ type bench struct {
 
 	dir        string
 	child      string // path of the journal program
+	slowStart  string // path of the program of that name
 	current    *version
 	release    *version // nil without a comparison
 	protoactor *protoactor
@@ -57,6 +58,7 @@ type experiment struct {
 func (b *bench) experiments() []experiment {
 	type a = actorCluster
 	type c = commandCluster
+	type s = smallCluster
 	const kill, term = syscall.SIGKILL, syscall.SIGTERM
 	half := max(1, runtime.NumCPU()/2)
 	limits := func(ctx context.Context, _ *version) error { return errors.Join(b.measureDisk(), b.measureRaft(ctx)) }
@@ -109,6 +111,11 @@ func (b *bench) experiments() []experiment {
 		{"overload", "bulk start under a CPU limit", 1, true, b.withActors(0, (*a).overload)},
 		{"subscribers", "agents that follow the events", 1, true, b.withActors(0, (*a).subscribers)},
 		{"goroutines", "computing goroutines", 1, false, b.goroutines},
+		{"recovery recovery-starts", "slow starts after a power cut", 1, true, b.slowStarts(afterPowerCut, (*s).cutPower)},
+		{"recovery recovery-starts", "slow starts after a pause", 1, true, b.slowStarts(afterPause, (*s).pauseServers)},
+		{"recovery recovery-starts", "slow starts after a partition", 1, true, b.slowStarts(afterPartition, (*s).partition)},
+		{"recovery recovery-starts", "slow starts in a group restart", 1, true, b.slowStarts(afterGroupRestart, (*s).restartGroup)},
+		{"recovery recovery-headroom", "least headroom of the servers", 1, true, b.leastHeadroom},
 	}
 }
 
@@ -119,7 +126,10 @@ var codes = map[string][]string{
 }
 
 // stressGoals take ten minutes or saturate the machine, so they run only on request.
-var stressGoals = []string{"nomad-silence", "short-lease", "large", "overload", "subscribers", "goroutines", "servers-n", "servers-mixed", "servers-cold", "servers-restart"}
+var stressGoals = []string{
+	"nomad-silence", "short-lease", "large", "overload", "subscribers", "goroutines",
+	"servers-n", "servers-mixed", "servers-cold", "servers-restart", "recovery", "recovery-starts", "recovery-headroom",
+}
 
 func (b *bench) selected(goals string) bool {
 	return slices.ContainsFunc(strings.Fields(goals), func(goal string) bool {

@@ -158,6 +158,17 @@ var (
 	boundedServersFrozen = define("goroutines", "The same requests while the leader freezes", "", atLeast(waitingRequests))
 )
 
+// Recovery after an outage. The time until all replicas serve is a multiple of the time that their own work needs.
+var (
+	afterPowerCut     = define("recovery", "Slow starts after a power cut", "×", atMost(1.25))
+	afterPause        = define("recovery", "Slow starts after a pause of the servers", "×", atMost(1.25))
+	afterPartition    = define("recovery", "Slow starts after a partition", "×", atMost(1.25))
+	afterGroupRestart = define("recovery", "Slow starts in a group restart", "×", atMost(1.25))
+	repeatedStarts    = define("recovery", "Replicas that were started again", "", atMost(0))
+	leastHeadroom     = define("recovery", "Least headroom of servers with 50 agents", "×", atMost(1.5))
+	headroomRecovery  = define("recovery", "Recovery with that headroom", "s", nil)
+)
+
 // The shortest lease.
 var (
 	shortestLease     = define("short-lease", "Shortest lease_ttl that survives load", "s", atMost(0.5))

@@ -61,7 +61,14 @@ func (b *bench) build(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if !b.selected("commands nomad nomad-start app silence short-lease schedules bundles in-place") {
+	recovery := b.selected("recovery recovery-starts recovery-headroom")
+	if recovery {
+		b.slowStart = filepath.Join(b.dir, "slowstart")
+		if err := buildProgram(ctx, ".", "./bench/slowstart", b.slowStart); err != nil {
+			return err
+		}
+	}
+	if !recovery && !b.selected("commands nomad nomad-start app silence short-lease schedules bundles in-place") {
 		return nil
 	}
 	if b.child, err = journal.Build(b.dir); err == nil && b.current.supnode == "" {
