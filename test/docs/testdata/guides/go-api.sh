@@ -18,6 +18,7 @@ import (
 
 	"github.com/supnode/supnode"
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/actor/actortest"
 	"github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/supervisor"
@@ -27,12 +28,15 @@ import (
 var (
 	Process = actor.DefineCall[string, string]("process")
 	Deposit = actor.DefineCall[int, int]("deposit")
+	Add     = actor.DefineCall[int, int]("add")
+	Tick    = actor.DefineCast[struct{}]("tick")
 
 	worker = actor.New("worker", func(_ *actor.Context, queue string) (string, error) { return queue, nil })
 )
 
 func main() {
 	actor.OnCall(worker, Process, func(_ *actor.Context, queue, task string) (string, error) { return queue + "/" + task, nil })
+	$(example 'SetMailbox')
 	$(example 'NewSelectors')
 	$(example 'MainWith')
 }
@@ -94,6 +98,16 @@ func connect(ctx context.Context, token, task string) {
 func once(ctx context.Context, alice actor.Ref) {
 	$(example 'WithIdempotencyKey')
 	use(balance, err)
+}
+
+func watch(c *actor.Context, watcher *actor.Typed[*struct{}]) {
+	$(example 'c.Every')
+	$(example 'c.Watch')
+	$(example 'actor.Down')
+}
+
+func testOne(t *testing.T, counter actor.Behavior) {
+	$(example 'actortest.Start')
 }
 
 func test(t *testing.T, workers []supervisor.ChildSpec) {
