@@ -6,5 +6,8 @@ await output
 eval "$(example 'db -f')" > followed &
 await 'has hello < followed'
 eval "$(example '--since')" | has hello
+eval "$(example 'sort -s')" | awk '{print $3}' > times
+[ "$(wc -l < times)" = 2 ]
+sort -c times
 usage() { shows 'supnode top'; }
 await usage
