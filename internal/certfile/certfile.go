@@ -1,8 +1,10 @@
-// Package certfile reads and compares X.509 certificates, and replaces them in PEM text.
+// Package certfile reads, compares and signs X.509 certificates, and replaces them in PEM text.
 package certfile
 
 import (
 	"bytes"
+	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"os"
@@ -26,6 +28,21 @@ func Parse(text []byte) (all []*x509.Certificate) {
 	return all
 }
 
+// Encode returns a certificate as PEM text.
+func Encode(c *x509.Certificate) []byte {
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})
+}
+
+// SignAgain signs a changed copy of a certificate, and gives it a new serial number.
+func SignAgain(template x509.Certificate, ca tls.Certificate) (*x509.Certificate, error) {
+	template.SerialNumber, template.SignatureAlgorithm = nil, x509.UnknownSignatureAlgorithm // CreateCertificate chooses both
+	der, err := x509.CreateCertificate(rand.Reader, &template, ca.Leaf, template.PublicKey, ca.PrivateKey)
+	if err != nil {
+		return nil, err
+	}
+	return x509.ParseCertificate(der)
+}
+
 // Replace returns PEM text in which next takes the place of each certificate that is outdated.
 // The rest of the text stays as it is.
 func Replace(text []byte, next *x509.Certificate, outdated func(*x509.Certificate) bool) (result []byte) {
@@ -37,7 +54,7 @@ func Replace(text []byte, next *x509.Certificate, outdated func(*x509.Certificat
 		part := text[:len(text)-len(rest)] // the block, and the text before it
 		if c, err := x509.ParseCertificate(block.Bytes); err == nil && outdated(c) {
 			before := part[:bytes.LastIndex(part, []byte("-----BEGIN "))]
-			part = slices.Concat(before, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: next.Raw}))
+			part = slices.Concat(before, Encode(next))
 		}
 		result, text = append(result, part...), rest
 	}

@@ -124,6 +124,9 @@ func (p *Plan) writeChanges() error {
 		default:
 			err = p.writeNode(n, []byte(c.config))
 		}
+		if err == nil && !c.beginsBy.IsZero() {
+			err = p.moveBeginning(c.Name, c.beginsBy)
+		}
 		if err != nil {
 			return fmt.Errorf("write the files of %s: %w", c.Name, err)
 		}

@@ -441,6 +441,9 @@ func (d *decider) planFiles(c *Change) (err error) {
 	if h, _ := d.host(c.Name); d.needsNewKey(h) {
 		previous := current.host().Address
 		c.Certify = append(c.addresses(), slices.DeleteFunc(files.addresses(), func(addr string) bool { return addr == previous })...)
+		if d.result.Partial && h.installed() {
+			c.beginsBy = h.Certificate.NotBefore
+		}
 	}
 	return err
 }

@@ -22,7 +22,8 @@ import (
 // these rules do too. A certificate that cannot be renewed gets a warning, and stops no other step.
 //
 // A renewal by init moves only the end of a certificate. Revocations go by the beginning, so a revoked
-// certificate stays revoked even if it is renewed while the cluster cannot be asked.
+// certificate stays revoked even if it is renewed while the cluster cannot be asked. A certificate for a new
+// address then keeps the beginning too.
 
 // backdate is the time by which a new certificate from package rpc begins in the past.
 const backdate = time.Hour
@@ -188,10 +189,23 @@ func (d *decider) planCertificate(h Inspected, trusted []*x509.Certificate) (cop
 	if err == nil {
 		return nil, until
 	}
+	if copied != nil && d.mayReadmit(h, copied) {
+		if certfile.IsValid(current, now) { // the node can start, so the copy waits for the cluster's answer
+			return nil, time.Time{}
+		}
+		d.warn("%s: no node can say whether its certificate was revoked, and the one in %s would readmit it; "+
+			"if it was, stop the node and run `supnode nodes rm %[1]s --revoke` again", h.Name, d.dir)
+	}
 	if copied == nil || isDue(copied, now) {
 		d.warn("%s: its certificate is valid only until %s, but is not renewed: %v", h.Name, stamp(current.NotAfter), err)
 	}
 	return copied, time.Time{}
+}
+
+// mayReadmit reports whether next would escape a revocation of the host's certificate that no node can report.
+func (d *decider) mayReadmit(h Inspected, next *x509.Certificate) bool {
+	reachesLeader := !d.result.Partial || len(d.SeenUp) > 0
+	return !reachesLeader && next.NotBefore.After(h.Certificate.NotBefore)
 }
 
 // isLeftToIssuer reports whether a host's certificate is short-lived. One that ends together with its CA does

@@ -220,6 +220,10 @@ func TestDecideRenewals(t *testing.T) {
 		{"expired, with an agent that can start", 2000, -5, n4 + " " + n1, steps{(*aged).stop, func(a *aged) { a.onHost(a.node("n4", 300)) }}},
 		{"expired, after tls renew", 2000, -5, n1, steps{silent, tlsRenew}},
 		{"expired, after tls renew elsewhere", 2000, -5, n1, steps{silent, tlsRenew, (*aged).loseKey}},
+		{"expired, after tls renew elsewhere, and a host reaches the leader", 2000, -5, n1, steps{silent, tlsRenew, (*aged).loseKey, func(a *aged) {
+			a.SeenUp = map[sup.NodeName]string{"n1": "10.0.0.1:7101"}
+		}}},
+		{"due and stopped, after tls renew elsewhere", 2000, 5, n1, steps{(*aged).stop, tlsRenew, (*aged).loseKey}},
 		{"expired, so other changes wait", 2000, -5, n1 + " n2=10.0.0.9 +n3=10.0.0.3 n5=10.0.0.5 --server", steps{silent, func(a *aged) {
 			a.Hosts[0].Missing, a.Hosts[0].RestartPending = []string{"restic"}, true
 		}}},

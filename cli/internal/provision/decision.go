@@ -89,6 +89,8 @@ type Change struct {
 	servers         []server
 	needsSecretsKey bool
 	keptAddress     bool // see keepEditedAddress
+	// beginsBy, if set, is the latest beginning of the certificate for Certify, so that a revocation still covers it.
+	beginsBy time.Time
 }
 
 // Renewal holds the steps that replace certificates on a host. They need no key there, and no restart.

@@ -3,7 +3,6 @@ package provision
 import (
 	"bytes"
 	"cmp"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -86,12 +85,27 @@ func (p *Plan) extend(old *x509.Certificate, until time.Time) (*x509.Certificate
 	}
 	template := *cmp.Or(old, ca.Leaf)
 	template.NotAfter = until
-	template.SerialNumber, template.SignatureAlgorithm = nil, x509.UnknownSignatureAlgorithm // CreateCertificate chooses both
-	der, err := x509.CreateCertificate(rand.Reader, &template, ca.Leaf, template.PublicKey, ca.PrivateKey)
-	if err != nil {
-		return nil, err
+	return certfile.SignAgain(template, ca)
+}
+
+// moveBeginning makes the certificate in a node's directory begin no later than a given time.
+func (p *Plan) moveBeginning(name sup.NodeName, latest time.Time) error {
+	path := p.path(string(name), certificateFile(name))
+	issued, err := tls.LoadX509KeyPair(path, p.path(string(name), keyFile(name)))
+	if err != nil || !issued.Leaf.NotBefore.After(latest) {
+		return err
 	}
-	return x509.ParseCertificate(der)
+	ca, err := tls.LoadX509KeyPair(p.path(rpc.CAFile), p.path(rpc.CAKeyFile))
+	if err != nil {
+		return err
+	}
+	template := *issued.Leaf
+	template.NotBefore = latest
+	moved, err := certfile.SignAgain(template, ca)
+	if err != nil {
+		return err
+	}
+	return writeCertificates(path, certfile.Encode(moved))
 }
 
 // updateFile applies certfile.WithRenewed to a file, which may be missing or a link.
@@ -110,7 +124,11 @@ func updateFile(path string, next *x509.Certificate) error {
 	if bytes.Equal(renewed, text) {
 		return nil
 	}
-	return errors.Join(durable.WriteFile(path, renewed), os.Chmod(path, 0o644))
+	return writeCertificates(path, renewed)
+}
+
+func writeCertificates(path string, text []byte) error {
+	return errors.Join(durable.WriteFile(path, text), os.Chmod(path, 0o644))
 }
 
 // currentCA returns the certificate of the CA whose key belongs in the directory, or nil.

@@ -2,6 +2,7 @@ package provision
 
 import (
 	"bytes"
+	"crypto/tls"
 	"crypto/x509"
 	"maps"
 	"os"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/supnode/supnode/internal/certfile"
 	"github.com/supnode/supnode/rpc"
+	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/expect"
 )
 
@@ -110,6 +112,52 @@ func TestRenewalKeepsTheBeginning(t *testing.T) {
 	expect.NoError(t, err)
 	if !renewed.NotBefore.Equal(old.NotBefore) || renewed.SerialNumber.Cmp(old.SerialNumber) == 0 {
 		t.Errorf("the certificate begins on %s with the serial %s, want %s and a new serial", renewed.NotBefore, renewed.SerialNumber, old.NotBefore)
+	}
+}
+
+func TestNewAddressKeepsTheBeginningUnlessTheClusterAnswers(t *testing.T) {
+	for name, c := range map[string]struct{ answers, hasCopy bool }{
+		"the cluster answers":          {answers: true, hasCopy: true},
+		"the cluster does not answer":  {hasCopy: true},
+		"the directory lacks the host": {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			plan, err := NewPlan(dir, []Host{hostAt("n1", "10.0.0.1:7101"), hostAt("n2", "10.0.0.2:7101")}, false)
+			expect.NoError(t, err)
+			expect.NoError(t, plan.Write(func() string { return "token" }, func(string) string { return "" }))
+			began := time.Now().Add(-100 * oneDay).Truncate(time.Second)
+			expect.NoError(t, plan.moveBeginning("n2", began))
+			h := Inspected{Host: hostAt("n2", "10.0.0.9:7101"), HasData: true, HasProgram: true}
+			h.CAFile, h.CertificateFile = readFile(t, dir, "ca.pem"), readFile(t, dir, "n2", "n2.pem")
+			h.Files = Files{string(readFile(t, dir, "n2", ConfigFile)), plan.Issued(h.CertificateFile)}
+			if !c.hasCopy {
+				expect.NoError(t, os.RemoveAll(filepath.Join(dir, "n2")))
+			}
+
+			plan, err = Open(dir)
+			expect.NoError(t, err)
+			s, err := plan.Situation([]Inspected{h})
+			expect.NoError(t, err)
+			s.Now = time.Now()
+			if c.answers {
+				s.Members = map[sup.NodeName]Member{"n1": {Addr: "10.0.0.1:7101", Up: true, Server: true}}
+			}
+			d, err := Decide(s)
+			expect.NoError(t, err)
+			expect.NoError(t, plan.Adopt(d))
+			expect.NoError(t, plan.Write(nil, nil))
+			uploads, err := plan.Uploads(d.Changes[0])
+			expect.NoError(t, err)
+
+			pair, err := tls.X509KeyPair(uploads["n2.pem"], uploads["n2-key.pem"])
+			expect.NoError(t, err)
+			expect.NoError(t, pair.Leaf.VerifyHostname("10.0.0.9"))
+			expect.NoError(t, pair.Leaf.CheckSignatureFrom(plan.currentCA()))
+			if kept := pair.Leaf.NotBefore.Equal(began); kept == c.answers {
+				t.Errorf("the certificate begins on %s; kept = %t, want %t", pair.Leaf.NotBefore, kept, !c.answers)
+			}
+		})
 	}
 }
 
