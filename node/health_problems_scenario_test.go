@@ -78,6 +78,30 @@ func TestDisagreeingClocksAreAProblem(t *testing.T) {
 	})
 }
 
+func TestWrongClockIsAProblemOfItsServer(t *testing.T) {
+	runScenario(t, func(c *randomCluster, lead, follower, agent *host) {
+		var ahead atomic.Int64
+		ahead.Store(int64(time.Hour))
+		read := func(_ context.Context, voter sup.NodeName) int64 {
+			if voter == follower.name {
+				return time.Now().UnixNano() + ahead.Load()
+			}
+			return time.Now().UnixNano()
+		}
+		for _, h := range c.hosts[:c.servers] {
+			if h != lead { // its sampler is running
+				h.running().server().time.Read = read
+			}
+		}
+		c.isolate(lead)
+		time.Sleep(time.Minute)
+		c.awaitProblem(agent, follower, health.ClockSkew, true)
+		c.awaitProblem(agent, lead, health.ClockSkew, false)
+		ahead.Store(0)
+		c.awaitProblem(agent, follower, health.ClockSkew, false)
+	})
+}
+
 // inOldCluster is a node whose cluster is older than methodClusterProblems.
 type inOldCluster struct{ service.Node }
 
