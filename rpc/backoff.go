@@ -16,17 +16,16 @@ import (
 const (
 	// slowHandshake is how much longer than a round trip a handshake takes on a server that has a queue.
 	slowHandshake = 50 * time.Millisecond
-	// The pause doubles with each slow handshake in a row. It starts short, because a server that was only
-	// suspended is quick again at once.
+	// The pause doubles with each slow handshake in a row.
 	firstDialPause = 500 * time.Millisecond
 	maxDialPause   = 8 * time.Second
 )
 
-// backsOff reports whether a dial is subject to the backoff. Tunnels are not, because they carry the traffic of
-// commands that outlive the lease.
-func (p *Port) backsOff(c class) bool {
+// backsOff reports whether a dial is subject to the backoff. Those for a tunnel are not, because it carries the
+// traffic of a command that outlives the lease.
+func (p *Port) backsOff(g greeting) bool {
 	l := p.lineage.Load()
-	if p.tls == nil || l == nil || c == classTunnel {
+	if p.tls == nil || l == nil || g.forTunnel {
 		return false
 	}
 	p.mu.Lock()
@@ -36,39 +35,48 @@ func (p *Port) backsOff(c class) bool {
 	return !isServer && hasAgent && holder.LeaseLeft() <= 0
 }
 
-// dialBackoff tracks the handshakes with each server.
-type dialBackoff struct {
-	mu      sync.Mutex
-	servers map[sup.NodeName]*serverBackoff // the nodes that were asked for a sync stream
+// dialPath is one way to a node. Each has its own backoff, so that one that drops data does not block the others.
+type dialPath struct {
+	to, via sup.NodeName
+	addr    string
 }
 
-type serverBackoff struct {
+// dialBackoff tracks the handshakes with each server.
+type dialBackoff struct {
+	mu    sync.Mutex
+	paths map[dialPath]*pathBackoff // those on which a sync stream was asked for
+}
+
+type pathBackoff struct {
 	overdue int           // the handshakes under way that are slow already
 	pause   time.Duration // before jitter; 0 if the last handshake was quick
 	until   time.Time     // the end of that pause
 }
 
 // allows reports whether a dial may begin.
-func (b *dialBackoff) allows(to sup.NodeName, c class, now time.Time) bool {
+func (b *dialBackoff) allows(path dialPath, c class, now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	s := b.servers[to]
+	s := b.paths[path]
 	if s == nil && c == classSync {
-		if b.servers == nil {
-			b.servers = map[sup.NodeName]*serverBackoff{}
+		if b.paths == nil {
+			b.paths = map[dialPath]*pathBackoff{}
 		}
-		b.servers[to] = &serverBackoff{}
+		b.paths[path] = &pathBackoff{}
 	}
 	return s == nil || s.overdue == 0 && !now.Before(s.until)
 }
 
 // watch times a handshake that begins now, until the returned function is called.
-func (b *dialBackoff) watch(ctx context.Context, to sup.NodeName, roundTrip time.Duration) (ended func()) {
+func (b *dialBackoff) watch(ctx context.Context, path dialPath, roundTrip time.Duration) (ended func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	s := b.servers[to]
+	s := b.paths[path]
 	if s == nil {
 		return func() {}
+	}
+	if time.Since(s.until) > maxDialPause { // it belongs to an earlier outage
+		s.pause = 0
 	}
 	var isSlow, isOver bool // guarded by mu
 	timer := time.AfterFunc(roundTrip+slowHandshake, func() {
@@ -84,17 +92,20 @@ func (b *dialBackoff) watch(ctx context.Context, to sup.NodeName, roundTrip time
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		isOver = true
-		switch {
-		case isSlow:
+		if isSlow {
 			s.overdue--
+		}
+		switch {
+		case ctx.Err() != nil: // the server skips an abandoned handshake, and may only be suspended
+		case isSlow:
 			s.lengthenPause(time.Now())
-		case ctx.Err() == nil: // a handshake that was abandoned early shows nothing
+		default:
 			s.pause, s.until = 0, time.Time{}
 		}
 	}
 }
 
-func (s *serverBackoff) lengthenPause(now time.Time) {
+func (s *pathBackoff) lengthenPause(now time.Time) {
 	if now.Before(s.until) { // the handshake ran beside the one that began this pause
 		return
 	}

@@ -2,6 +2,8 @@ package rpc_test
 
 import (
 	"context"
+	"errors"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -47,6 +49,24 @@ func (s *slowServer) Accept() (net.Conn, error) {
 	return slowConn{c, sync.OnceFunc(func() { time.Sleep(time.Duration(s.delay.Load())) })}, nil
 }
 
+const silentAddr = "silent:1"
+
+// newSilentHost accepts connections and never answers.
+func newSilentHost(t *testing.T) *memory {
+	host := newMemory(silentAddr)
+	t.Cleanup(func() { host.Close() })
+	go func() {
+		for {
+			c, err := host.Accept()
+			if err != nil {
+				return
+			}
+			go func() { _, _ = io.Copy(io.Discard, c) }()
+		}
+	}()
+	return host
+}
+
 // searchRig is an agent that dials the followers n1 and n2 like a search for the leader.
 type searchRig struct {
 	agent   *rpc.Port
@@ -55,6 +75,7 @@ type searchRig struct {
 
 func newSearchRig(t *testing.T, lease, roundTrip time.Duration) *searchRig {
 	r, ca, hosts := &searchRig{servers: map[sup.NodeName]*slowServer{}}, newCA(t), map[string]*memory{}
+	hosts[silentAddr] = newSilentHost(t)
 	for _, name := range []sup.NodeName{"n1", "n2"} {
 		s := &slowServer{memory: newMemory(string(name) + ":1")}
 		s.delay.Store(int64(roundTrip))
@@ -118,4 +139,59 @@ func TestA10BackoffLeavesOtherDialsAlone(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestA10SilentAddressDoesNotBlockAnotherOfTheSameServer(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		r := newSearchRig(t, 0, 0)
+		var dials sync.WaitGroup
+		dials.Go(func() {
+			for range 40 {
+				dials.Go(func() { _, _ = r.agent.DialSync(context.Background(), silentAddr, "n1") })
+				time.Sleep(250 * time.Millisecond)
+			}
+		})
+		if got, _ := r.search(10 * time.Second); got != 40 {
+			t.Errorf("the agent made %d handshakes in 10 s at the address that works, want 40", got)
+		}
+		dials.Wait()
+	})
+}
+
+func TestA10AgentKeepsDialingASuspendedServer(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		r := newSearchRig(t, 0, 0)
+		for i := range 5 {
+			if _, err := r.agent.DialSync(context.Background(), silentAddr, "n1"); !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("dial %d: %v; want it to wait for the server until its deadline", i+1, err)
+			}
+		}
+	})
+}
+
+func TestA10PauseOfAnEarlierOutageIsForgotten(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		r := newSearchRig(t, 0, 0)
+		r.servers["n1"].delay.Store(int64(100 * time.Millisecond))
+		r.search(time.Minute)
+		time.Sleep(time.Hour)
+		if got, _ := r.search(time.Second); got < 2 {
+			t.Errorf("the agent made %d handshakes in the first second of a new outage, want at least 2", got)
+		}
+	})
+}
+
+func TestA10TunnelsAreDialedDuringAPause(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		r := newSearchRig(t, 0, 0)
+		n1 := r.servers["n1"]
+		n1.delay.Store(int64(300 * time.Millisecond))
+		r.search(time.Minute)
+		for range 5 {
+			_, _ = r.agent.DialTunnel(context.Background(), n1.name, "n1", "ticket")
+		}
+		if got := n1.handshakes.Load(); got != 5 {
+			t.Errorf("5 tunnels led to %d handshakes", got)
+		}
+	})
 }

@@ -83,7 +83,9 @@ type greeting struct {
 	// For sync streams: see Port.AwaitSync.
 	Hold bool `cbor:"134,keyasint,omitempty"`
 
-	namesake bool // the target is another process with this node's name; not sent
+	// These are not sent.
+	namesake  bool // the target is another process with this node's name
+	forTunnel bool // the connection is a tunnel, its relay or the check of its route
 }
 
 // reply answers a greeting.
@@ -327,14 +329,14 @@ func (p *Port) connect(ctx context.Context, addr string, to sup.NodeName, g gree
 	ctx, cancel := context.WithTimeout(ctx, p.HandshakeTimeout()+g.Wait)
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)()
-	backsOff := p.backsOff(g.Class)
-	if backsOff && !p.backoff.allows(to, g.Class, time.Now()) {
+	backsOff, path := p.backsOff(g), dialPath{to: to, via: g.Via, addr: addr}
+	if backsOff && !p.backoff.allows(path, g.Class, time.Now()) {
 		return nil, fmt.Errorf("node %s is slow to finish handshakes, so this node waits before it dials again", to)
 	}
 	dialed := time.Now()
 	var raw net.Conn
 	if g.Via != "" {
-		raw, err = p.dialRelay(ctx, g.Via, to)
+		raw, err = p.dialRelay(ctx, to, g)
 	} else {
 		raw, err = p.dialSocket(ctx, addr, to)
 	}
@@ -352,7 +354,7 @@ func (p *Port) connect(ctx context.Context, addr string, to sup.NodeName, g gree
 	tlsEnded := func() {}
 	if backsOff {
 		// The kernel has answered the dial, so its duration is a round trip. Behind a tunnel it is less.
-		tlsEnded = p.backoff.watch(ctx, to, max(time.Since(dialed), p.RoundTrip()))
+		tlsEnded = p.backoff.watch(ctx, path, max(time.Since(dialed), p.RoundTrip()))
 	}
 	if err := p.greet(ctx, c, addr, to, g, tlsEnded); err != nil {
 		c.Close()

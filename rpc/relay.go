@@ -43,9 +43,10 @@ func (p *Port) memberAddr(name sup.NodeName) string {
 	return ""
 }
 
-// dialRelay returns a byte stream to the node port of to.
-func (p *Port) dialRelay(ctx context.Context, via, to sup.NodeName) (net.Conn, error) {
-	c, err := p.connect(ctx, p.memberAddr(via), via, greeting{Class: classRelay, Target: to})
+// dialRelay returns a byte stream to the node port of to, for the connection that will begin with inner.
+func (p *Port) dialRelay(ctx context.Context, to sup.NodeName, inner greeting) (net.Conn, error) {
+	via := inner.Via
+	c, err := p.connect(ctx, p.memberAddr(via), via, greeting{Class: classRelay, Target: to, forTunnel: inner.forTunnel})
 	if err != nil {
 		// Not wrapped: a refusal by the relay says nothing about the target.
 		return nil, fmt.Errorf("relay %s: %v", via, err)
@@ -93,7 +94,7 @@ func (p *Port) tunnelRoute(ctx context.Context, addr string, to sup.NodeName) su
 	}
 	ctx, cancel := context.WithTimeout(ctx, directCheckTimeout+3*p.RoundTrip())
 	defer cancel()
-	c, err := p.connect(ctx, addr, to, greeting{Class: classCall})
+	c, err := p.connect(ctx, addr, to, greeting{Class: classCall, forTunnel: true})
 	if err != nil {
 		return p.route(to)
 	}

@@ -23,7 +23,8 @@ func (p *Port) OnTunnel(f func(from sup.NodeName, ticket string, c net.Conn)) {
 
 // DialTunnel opens a tunnel to node to, at addr. ctx and the handshake timeout bound only the dial.
 func (p *Port) DialTunnel(ctx context.Context, addr string, to sup.NodeName, ticket string) (net.Conn, error) {
-	c, err := p.connect(ctx, addr, to, greeting{Class: classTunnel, Ticket: ticket, Via: p.tunnelRoute(ctx, addr, to)})
+	g := greeting{Class: classTunnel, Ticket: ticket, Via: p.tunnelRoute(ctx, addr, to), forTunnel: true}
+	c, err := p.connect(ctx, addr, to, g)
 	if err != nil {
 		return nil, err
 	}
