@@ -63,7 +63,7 @@ func (r *Runner) markReady(t *task) {
 
 // onStartTimeout handles a command that is not ready at its init_timeout.
 func (r *Runner) onStartTimeout(t *task) {
-	switch deadline := t.startDeadline(t.start.waited.Load()); {
+	switch deadline := t.startDeadline(r.waitedSoFar(t)); {
 	case boottime.Now() < deadline: // the limit has been extended
 		r.wakeAt(t, &t.start.timer, deadline)
 		if t.probes.schedule != nil {

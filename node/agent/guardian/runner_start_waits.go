@@ -39,6 +39,18 @@ func (r *Runner) stopMeasuringWaits(t *task) {
 	delete(r.startWaits.samples, t)
 }
 
+// waitedSoFar returns the waits of a start in ns. While the sampling itself is held up by a disk or a lack of
+// processors, the start is assumed to wait too.
+func (r *Runner) waitedSoFar(t *task) int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	waited := t.start.waited.Load()
+	if sample, measured := r.startWaits.samples[t]; measured && time.Since(sample.At) > 2*waitSampleInterval {
+		waited += int64(time.Since(sample.At))
+	}
+	return waited
+}
+
 // watchStarts samples the measured starts for as long as there are any. It does not run in the event loop, because
 // a read of /proc can wait for a disk.
 func (r *Runner) watchStarts() {

@@ -13,10 +13,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/lease"
 	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
@@ -122,6 +124,21 @@ func TestWaitsLengthenOnlyTheLimitThatKills(t *testing.T) {
 			t.Errorf("%s: startDeadline() = %s, want %s", name, time.Duration(got), time.Duration(c.want))
 		}
 	}
+}
+
+func TestStartWaitsWhileItsSamplingIsHeldUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		starting := newTask(agent.Spawn{})
+		r := &Runner{startWaits: startWaits{samples: map[*task]proc.Activity{starting: {At: time.Now()}}}}
+		time.Sleep(waitSampleInterval)
+		if got := r.waitedSoFar(starting); got != 0 {
+			t.Errorf("with a recent sample, the start has waited %s, want 0s", time.Duration(got))
+		}
+		time.Sleep(time.Minute - waitSampleInterval)
+		if got := r.waitedSoFar(starting); got != int64(time.Minute) {
+			t.Errorf("a minute after the last sample, the start has waited %s, want 1m0s", time.Duration(got))
+		}
+	})
 }
 
 func TestDefaultRecheckTellsBusyFromHung(t *testing.T) {

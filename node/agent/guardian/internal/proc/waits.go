@@ -5,6 +5,7 @@ package proc
 import (
 	"bytes"
 	"fmt"
+	"runtime"
 	"strconv"
 	"time"
 )
@@ -13,6 +14,7 @@ import (
 type Activity struct {
 	At      time.Time
 	cpu     time.Duration // of the processes, and of the descendants that they have reaped
+	cores   int           // of the host
 	threads map[int]threadActivity
 }
 
@@ -25,7 +27,7 @@ type threadActivity struct {
 
 // ReadActivity samples processes and all their descendants. It can block while one of them loads a program.
 func ReadActivity(roots []int) Activity {
-	a := Activity{threads: map[int]threadActivity{}}
+	a := Activity{cores: runtime.NumCPU(), threads: map[int]threadActivity{}}
 	buffer := make([]byte, 1024)
 	for pending := roots; len(pending) > 0; pending = pending[1:] {
 		pid := pending[0]
@@ -57,15 +59,18 @@ func readThread(pid, thread int, buffer []byte) (t threadActivity) {
 	return t
 }
 
-// WaitedSince estimates how long the processes have waited for a processor or a disk since an earlier sample. Their
-// CPU time never counts, so threads that only wait for each other's turn on an idle host have not waited.
+// WaitedSince estimates how long the processes have waited for a processor or a disk since an earlier sample. The time
+// that their work would take on an idle host never counts, so threads that only wait for each other have not waited.
 func (a Activity) WaitedSince(before Activity) time.Duration {
 	interval := a.At.Sub(before.At)
-	var waited time.Duration
+	var waited, busy time.Duration
 	for id, t := range a.threads {
-		waited += t.waitedSince(before.threads[id], interval)
+		wait := t.waitedSince(before.threads[id], interval)
+		waited += wait
+		busy += min(max(t.ran-before.threads[id].ran, 0)+wait, interval)
 	}
-	computed := max(a.cpu-before.cpu, 0)
+	usableCores := max(min(float64(busy)/float64(max(interval, 1)), float64(a.cores)), 1)
+	computed := time.Duration(float64(max(a.cpu-before.cpu, 0)) / usableCores)
 	return max(min(waited, interval-computed), 0)
 }
 

@@ -25,12 +25,14 @@ func TestWaitedSince(t *testing.T) {
 		"it waits for the disk":         {50 * ms, threads{1: {'D', 5050 * ms, 7000 * ms}}, 950 * ms},
 		"its threads crowd each other": {2000 * ms,
 			threads{1: {'R', 5500 * ms, 7500 * ms}, 2: {'R', 500 * ms, 500 * ms}, 3: {'R', 500 * ms, 500 * ms}, 4: {'R', 500 * ms, 500 * ms}}, 0},
+		"its threads share one of the two cores": {1000 * ms,
+			threads{1: {'R', 5250 * ms, 7750 * ms}, 2: {'R', 250 * ms, 750 * ms}, 3: {'R', 250 * ms, 750 * ms}, 4: {'R', 250 * ms, 750 * ms}}, 500 * ms},
 		"a script runs short commands on a crowded host": {100 * ms,
 			threads{1: {'S', 5000 * ms, 7000 * ms}, 9: {'R', 10 * ms, 90 * ms}}, 900 * ms},
 		"a script polls on an idle host": {50 * ms,
 			threads{1: {'S', 5000 * ms, 7000 * ms}, 9: {'R', 10 * ms, 0}}, 0},
 	} {
-		after := Activity{At: began.Add(time.Second), cpu: before.cpu + c.cpu, threads: c.threads}
+		after := Activity{At: began.Add(time.Second), cpu: before.cpu + c.cpu, cores: 2, threads: c.threads}
 		if got := after.WaitedSince(before); got != c.want {
 			t.Errorf("%s: WaitedSince() = %s, want %s", name, got, c.want)
 		}
