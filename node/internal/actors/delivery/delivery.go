@@ -27,6 +27,10 @@ const maxDeliveries = 4096
 // recordRetry is the pause between attempts to record an outcome.
 const recordRetry = 500 * time.Millisecond
 
+// claimGrace is how long a node awaits the answer to a claim whose client has left. If it released the claim at once,
+// the release could overtake it, and retries would then wait for a delivery that nobody makes.
+const claimGrace = 10 * time.Second
+
 // Service runs the deliveries of one node. A delivery continues if its client disconnects.
 type Service struct {
 	node    sup.NodeName
@@ -221,10 +225,16 @@ func (s *Service) deliver(life, client context.Context, claim fsm.Command, send 
 func (s *Service) acquire(life, client context.Context, claim fsm.Command) (fsm.Outcome, error) {
 	ctx, stop := context.WithCancel(life)
 	defer stop()
-	defer context.AfterFunc(client, stop)()
+	defer context.AfterFunc(client, func() {
+		poll.Sleep(ctx, claimGrace)
+		stop()
+	})()
 	o, err := s.cluster.Submit(ctx, request.Envelope{Command: claim})
-	if life.Err() != nil {
+	switch {
+	case life.Err() != nil:
 		err = sup.ShuttingDown(s.node)
+	case o.Claim != 0:
+		err = client.Err()
 	}
 	return o, err
 }

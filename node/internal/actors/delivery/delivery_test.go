@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -66,4 +67,44 @@ func TestRetrySendsAgainOnlyIfNothingWasDelivered(t *testing.T) {
 			}
 		})
 	}
+}
+
+// slowClaims commits a claim a second after it was submitted, even if its submitter has stopped waiting.
+type slowClaims struct{ held atomic.Uint64 }
+
+func (c *slowClaims) Submit(ctx context.Context, e request.Envelope) (fsm.Outcome, error) {
+	claim, committed := e.Command.Deliver.Claim, make(chan struct{})
+	time.AfterFunc(time.Second, func() {
+		c.held.Store(claim)
+		close(committed)
+	})
+	select {
+	case <-committed:
+		return fsm.Outcome{Claim: claim}, nil
+	case <-ctx.Done():
+		return fsm.Outcome{}, ctx.Err()
+	}
+}
+
+func (c *slowClaims) Record(_ context.Context, d fsm.Delivered) (*fsm.Outcome, error) {
+	c.held.CompareAndSwap(d.Claim, 0)
+	return d.Outcome, nil
+}
+
+func TestKeyIsReleasedIfItsClientLeavesDuringTheClaim(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		cluster := &slowClaims{}
+		s := New("n1", cluster)
+		defer s.Close()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		_, err := s.Once(ctx, Message{}, "key", func(context.Context) (json.RawMessage, error) {
+			t.Error("the message was sent after its client had left")
+			return nil, nil
+		})
+		time.Sleep(2 * time.Second)
+		if held := cluster.held.Load() != 0; err == nil || held {
+			t.Errorf("Once() = %v, and the key is held: %t; want an error and a free key", err, held)
+		}
+	})
 }
