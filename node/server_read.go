@@ -44,11 +44,9 @@ func (s *server) handleRead(ctx context.Context, q Query) (Answer, error) {
 }
 
 // answerInTurn is like answer, but computes at most one list for each processor at a time. Every goroutine that
-// computes delays Raft and the renewals, so a flood of requests could otherwise cost the leases. Lookups are cheap,
-// and messages depend on them, so they do not wait.
+// computes delays Raft and the renewals, so a flood of requests could otherwise cost the leases.
 func (s *server) answerInTurn(ctx context.Context, q Query) (Answer, error) {
-	switch q.Kind {
-	case QueryPlace, QueryChild, QueryCheckpoint, QueryNode, QueryCluster, QueryServers:
+	if q.isLookup() {
 		return s.answer(q)
 	}
 	select {
@@ -58,6 +56,21 @@ func (s *server) answerInTurn(ctx context.Context, q Query) (Answer, error) {
 		return Answer{}, ctx.Err()
 	}
 	return s.answer(q)
+}
+
+// isLookup reports whether q is cheap, or one on which messages and subscriptions depend.
+func (q Query) isLookup() bool {
+	switch q.Kind {
+	case QueryPlace, QueryChild, QueryCount, QueryCheckpoint, QueryNode, QueryCluster, QueryServers:
+		return true
+	case QueryNames:
+		return q.Name != ""
+	case QueryChildren:
+		return q.ReplicaOf != ""
+	case QueryEvents:
+		return q.Stale || q.Limit == 1
+	}
+	return false
 }
 
 // answer reads the local replica.

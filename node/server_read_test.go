@@ -28,6 +28,9 @@ func TestListsWaitForAProcessorButLookupsDoNot(t *testing.T) {
 				c.fail("a lookup (stale: %t) waited for the lists: %v", stale, err)
 			}
 		}
+		if err := read(Query{Kind: QueryEvents, Stale: true}); err != nil {
+			c.fail("a subscriber's read of events waited for the lists: %v", err)
+		}
 		time.AfterFunc(time.Second/2, func() { <-computing })
 		if err := read(Query{Kind: QueryNodes}); err != nil {
 			c.fail("a list failed instead of waiting for its turn: %v", err)
