@@ -34,17 +34,15 @@ func (s *State) appendAdvice(advice []string, sv *supervisor) []string {
 	return advice
 }
 
-// replicasBeside counts the placed replicas of the set of c if they all stay on its node, and otherwise returns 0.
-func (sv *supervisor) replicasBeside(c *Child) (n int) {
-	for id := range sv.replicas.members[c.Spec.ReplicaOf] { // any order: a count
-		switch replica := sv.children.Get(id); {
-		case replica.Toward != "", replica.Node != "" && replica.Node != c.Node:
+// replicasBeside counts the replicas of the set of c if they all stay on its node, and otherwise returns 0.
+func (sv *supervisor) replicasBeside(c *Child) int {
+	members := sv.replicas.members[c.Spec.ReplicaOf]
+	for id := range members { // any order: a condition on all
+		if replica := sv.children.Get(id); replica.Toward != "" || replica.Node != c.Node {
 			return 0
-		case replica.Node != "":
-			n++
 		}
 	}
-	return n
+	return len(members)
 }
 
 // wouldSpread reports whether PlanRebalance would move c, whose node has all replicas of its set.

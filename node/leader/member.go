@@ -401,7 +401,7 @@ func (m *Machine) registerApplied(it *item, res fsm.Result) {
 			v.expiry = max(v.expiry, m.now+m.downAfter())
 			m.recordContact(v)
 			m.orderAllSlots(v)
-			if s.returning {
+			if s.returning || m.returns.isActive(m.now) { // a new node does not begin a wait, nor end one
 				m.noteReturn(n, s.lostAt)
 			}
 		}

@@ -46,6 +46,16 @@ func TestS59aNodesThatReturnTogetherShareTheChildren(t *testing.T) {
 	w.wantReplicas(replicas{"n1": 2, "n2": 2, "n3": 2})
 }
 
+func TestS59aNewNodeDoesNotEndTheWait(t *testing.T) {
+	w := commanders(t)
+	w.startSet(8, sup.SpreadReplicas)
+	w.lose("n1", "n2", "n3")
+	for _, n := range []sup.NodeName{"n1", "n4", "n2", "n3"} {
+		w.join(n, "exec")
+	}
+	w.wantReplicas(replicas{"n1": 2, "n2": 2, "n3": 2, "n4": 2})
+}
+
 func TestS59aWaitEndsOneLeaseAfterTheFirstReturn(t *testing.T) {
 	w := commanders(t)
 	w.startSet(6, sup.SpreadReplicas)
