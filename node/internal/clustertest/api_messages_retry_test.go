@@ -53,7 +53,8 @@ func payUntilAnswered(ctx context.Context, account actor.Ref, p Payment) (int, e
 		attempt, cancel := context.WithTimeout(ctx, 5*time.Second)
 		balance, err := Pay.Call(attempt, account, p)
 		cancel()
-		if !errors.As(err, new(*actor.NoAnswerError)) || ctx.Err() != nil {
+		retry := errors.As(err, new(*actor.NoAnswerError)) && !errors.As(err, new(*actor.PanicError))
+		if !retry || ctx.Err() != nil {
 			return balance, err
 		}
 		time.Sleep(time.Second)
