@@ -13,16 +13,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/lease"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/virtualtime"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
-	"github.com/supnode/supnode/test/virtualtime"
 	"golang.org/x/sys/unix"
 )
 
@@ -127,7 +126,7 @@ func TestWaitsLengthenOnlyTheLimitThatKills(t *testing.T) {
 }
 
 func TestStartWaitsWhileItsSamplingIsHeldUp(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		starting := newTask(agent.Spawn{})
 		r := &Runner{startWaits: startWaits{samples: map[*task]proc.Activity{starting: {At: time.Now()}}}}
 		time.Sleep(waitSampleInterval)
