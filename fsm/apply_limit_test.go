@@ -139,7 +139,8 @@ func TestStartChildConflictsWithSiblings(t *testing.T) {
 		w.ask(Command{StartChild: &StartChild{Supervisor: "app", Spec: new(test.spec.WithDefaults())}})
 		p := w.last.Results[0].Problem
 		if (p == nil) != (test.want == "") || p != nil && !strings.Contains(p.Detail, test.want) {
-			t.Errorf("%s: got %v, want %q", compact(test.spec), p, test.want)
+			t.Errorf("starting the child %s: got the problem %v, want one that contains %q (none if empty)",
+				compact(test.spec), p, test.want)
 		}
 	}
 }

@@ -22,8 +22,17 @@ func TestHistoryIsBoundedAndGapless(t *testing.T) {
 		}
 	}
 	all, oldest, newest := w.s.Events(0, 1000)
-	if newest != 501 || oldest <= 1 || len(all) != int(newest-oldest+1) || len(all) < 10 {
-		t.Fatalf("%d events from %d to %d", len(all), oldest, newest)
+	if newest != 501 {
+		t.Fatalf("the newest event is %d, want 501", newest)
+	}
+	if oldest <= 1 {
+		t.Fatalf("the oldest event is %d, want the first event to have been dropped", oldest)
+	}
+	if len(all) != int(newest-oldest+1) {
+		t.Fatalf("Events returned %d events from %d to %d, want no gaps", len(all), oldest, newest)
+	}
+	if len(all) < 10 {
+		t.Fatalf("Events returned %d events, want at least 10", len(all))
 	}
 	since, n := oldest-1, 0
 	for page, _, _ := w.s.Events(since, 7); len(page) > 0; page, _, _ = w.s.Events(since, 7) {
@@ -58,7 +67,8 @@ func TestNodeNameIsBoundToDataDirectory(t *testing.T) {
 		w.apply(Command{Register: &Register{Node: name, ID: "old", Addr: "127.0.0.1:7101", Level: format.Version, Voter: name == "server"}})
 		res := w.apply(Command{Register: &Register{Node: name, ID: "new", Addr: "127.0.0.1:7101", Level: format.Version, Voter: name == "server"}}).Results[0]
 		if res.Problem == nil || res.Problem.Code != sup.CodeNodeInUse || !strings.Contains(res.Problem.Detail, want) {
-			t.Errorf("%s: %+v", name, res.Problem)
+			t.Errorf("registering %s with another ID: got %+v, want %s with %q",
+				name, res.Problem, sup.CodeNodeInUse, want)
 		}
 	}
 }
@@ -73,7 +83,7 @@ func TestApplyQuotaCountsAddedChildren(t *testing.T) {
 	same, more := spec("pool", childOf("w1#2"), childOf("db{;d1,d2}")), spec("pool", childOf("db{;d1}"), childOf("more{;}"))
 	w.s.running = MaxSupervisors
 	if _, p := w.s.Changes(&same); p != nil {
-		t.Error(p)
+		t.Errorf("Changes of a manifest that adds no supervisor = %v at the limit, want no problem", p)
 	}
 	if _, p := w.s.Changes(&more); p == nil || p.Code != sup.CodeQuotaExceeded {
 		t.Errorf("exceeding the supervisor limit: %v", p)
@@ -113,13 +123,19 @@ func TestRepliesAreBounded(t *testing.T) {
 	q.forgetReplies(35)
 	for i := range 10 {
 		o := q.get(fmt.Sprintf("r%d", i)).Outcome
-		if kept := len(o.Reply) == 10; kept != (i >= 7) || !kept && o.Unkept != 10 {
-			t.Errorf("reply %d: %d bytes, %d not kept", i, len(o.Reply), o.Unkept)
+		switch kept := len(o.Reply) == 10; {
+		case kept != (i >= 7):
+			t.Errorf("reply %d has %d bytes, want only the replies from 7 on to keep their 10 bytes", i, len(o.Reply))
+		case !kept && o.Unkept != 10:
+			t.Errorf("reply %d was dropped with Unkept = %d, want 10", i, o.Unkept)
 		}
 	}
 	q.expire(0, 2, 0)
-	if q.len() != 2 || q.replies != 20 || q.replying.Len() != 2 {
-		t.Errorf("%d requests, %d replies of %d bytes are left", q.len(), q.replying.Len(), q.replies)
+	switch {
+	case q.len() != 2:
+		t.Errorf("%d requests are left after the expiry, want 2", q.len())
+	case q.replies != 20 || q.replying.Len() != 2:
+		t.Errorf("%d replies of %d bytes are left after the expiry, want 2 of 20 bytes", q.replying.Len(), q.replies)
 	}
 	if o := (Outcome{Reply: make([]byte, MaxReply+1)}).Kept(); o.Reply != nil || o.Unkept != MaxReply+1 {
 		t.Errorf("a reply of %d bytes is kept: %d, not kept: %d", MaxReply+1, len(o.Reply), o.Unkept)
@@ -138,8 +154,12 @@ func TestFullQueueIsBusy(t *testing.T) {
 	cs := child("one-more", sup.Permanent)
 	c := Command{Request: &Request{Key: "more", Hash: []byte("h")}, StartChild: &StartChild{Supervisor: "pool", Spec: &cs}}
 	a := w.apply(c)
-	if r := a.Results[0]; r.Status != Refused || r.Problem.Code != sup.CodeBusy || r.Problem.Bound != MaxQueue {
-		t.Fatalf("result is %+v", r)
+	switch r := a.Results[0]; {
+	case r.Status != Refused:
+		t.Fatalf("a request to a full queue: got %+v, want a refusal", r)
+	case r.Problem.Code != sup.CodeBusy || r.Problem.Bound != MaxQueue:
+		t.Fatalf("a request to a full queue: got %s with the bound %d, want %s with %d",
+			r.Problem.Code, r.Problem.Bound, sup.CodeBusy, MaxQueue)
 	}
 	w.startAll()
 	a = w.apply(c)
@@ -162,10 +182,15 @@ func TestChangesAreBounded(t *testing.T) {
 	}
 	next := spec("pool", children...)
 	if _, p := w.s.Changes(&next); p == nil || p.Code != sup.CodeQuotaExceeded || p.Bound != MaxChanges {
-		t.Errorf("shown: %v", p)
+		t.Errorf("previewing too many changes: got %+v, want %s with the bound %d",
+			p, sup.CodeQuotaExceeded, MaxChanges)
 	}
-	if r := w.apply(Command{ApplyManifest: &ApplyManifest{Spec: next}}).Results[0]; r.Status != Refused || r.Problem.Code != sup.CodeQuotaExceeded || r.Problem.Bound != MaxChanges {
-		t.Errorf("applied: %+v", r)
+	switch r := w.apply(Command{ApplyManifest: &ApplyManifest{Spec: next}}).Results[0]; {
+	case r.Status != Refused:
+		t.Errorf("applying too many changes: got %+v, want a refusal", r)
+	case r.Problem.Code != sup.CodeQuotaExceeded || r.Problem.Bound != MaxChanges:
+		t.Errorf("applying too many changes: got %s with the bound %d, want %s with %d",
+			r.Problem.Code, r.Problem.Bound, sup.CodeQuotaExceeded, MaxChanges)
 	}
 	if n := w.s.Counts("pool").Specs; n != 0 {
 		t.Errorf("got %d children", n)
@@ -184,8 +209,14 @@ func TestStoppedSupervisorsAreForgotten(t *testing.T) {
 	if err := w.s.Check(); err != nil {
 		t.Fatal(err)
 	}
-	if w.s.supervisors.Len() != MaxStopped || w.s.Supervisor("s9") != nil || w.s.Supervisor("s10") == nil {
-		t.Fatalf("%d supervisors are kept", w.s.supervisors.Len())
+	if w.s.supervisors.Len() != MaxStopped {
+		t.Fatalf("%d stopped supervisors are kept, want %d", w.s.supervisors.Len(), MaxStopped)
+	}
+	if w.s.Supervisor("s9") != nil {
+		t.Fatal("s9 is kept, want it forgotten as one of the ten oldest")
+	}
+	if w.s.Supervisor("s10") == nil {
+		t.Fatal("s10 is forgotten, want it kept")
 	}
 	w.reboot()
 }
@@ -230,12 +261,18 @@ func TestChildrenArePaged(t *testing.T) {
 			w.report(key("pool", page[len(page)-1].ID), ReportEnded, sup.ExitNormal, "")
 		}
 	}
-	if len(ids) != 130 || ids[0] != "w0" || ids[29] != "w29" || ids[30] != "w100" || ids[129] != "w199" {
-		t.Fatalf("%d children in %d pages: %v", len(ids), pages, ids)
+	if len(ids) != 130 {
+		t.Fatalf("%d pages list %d children, want 130: %v", pages, len(ids), ids)
+	}
+	if ids[0] != "w0" || ids[29] != "w29" || ids[30] != "w100" || ids[129] != "w199" {
+		t.Fatalf("the pages list %v, want w0 to w29 and w100 to w199", ids)
 	}
 	some, next := w.s.Children("pool", "", 3, func(c *sup.ChildInfo) bool { return strings.HasSuffix(string(c.ID), "5") })
-	if len(some) != 3 || some[2].ID != "w25" || next == "" {
-		t.Fatalf("filtered: %v, next %q", some, next)
+	if len(some) != 3 || some[2].ID != "w25" {
+		t.Fatalf("the first filtered page is %v, want three children that end with w25", some)
+	}
+	if next == "" {
+		t.Fatal("the first filtered page has no cursor, want one for the next page")
 	}
 }
 

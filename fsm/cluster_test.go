@@ -18,11 +18,16 @@ func TestOutdatedClusterCommandsAreStale(t *testing.T) {
 		"retiring a TTL that is not pending": {TTLRetired: &TTLRetired{}},
 	} {
 		if res := w.apply(c).Results[0]; res.Status != Stale {
-			t.Errorf("%s: %+v", what, res)
+			t.Errorf("%s: got %+v, want a stale result", what, res)
 		}
 	}
-	if s := w.s; s.cluster != "c" || s.term != 3 || s.leader != "n2" || s.gen != 5 || !s.onHold {
-		t.Errorf("cluster %q, term %d of %s, generation %d, held=%t", s.cluster, s.term, s.leader, s.gen, s.onHold)
+	switch s := w.s; {
+	case s.cluster != "c":
+		t.Errorf(`the cluster is %q after stale commands, want "c"`, s.cluster)
+	case s.term != 3 || s.leader != "n2":
+		t.Errorf("%s leads in term %d after stale commands, want n2 in term 3", s.leader, s.term)
+	case s.gen != 5 || !s.onHold:
+		t.Errorf("the generation is %d and onHold is %t after stale commands, want 5 and true", s.gen, s.onHold)
 	}
 	if res := New().Apply(1, Entry{Commands: []Command{{Bootstrap: &Bootstrap{}}}}).Results[0]; res.Status != Stale {
 		t.Errorf("bootstrapped a cluster without a name: %+v", res)

@@ -43,7 +43,8 @@ var _ = addFeature(combinedFeature{
 			}
 			for _, was := range before {
 				if v := g.s.Volume(was.Key); was.Copy != "" && v.Copy == was.Copy && v.Created != was.Created {
-					g.Fatalf("the origin of copy %s has changed", v.Copy)
+					g.Fatalf("the origin of copy %s changed from %v to %v, want it unchanged",
+						v.Copy, was.Created, v.Created)
 				}
 			}
 		}

@@ -211,7 +211,7 @@ func namesSurvive(g *scenario, e Entry) func(Applied) {
 			// A stopped supervisor reserves no names (saved-state.md, Returning children).
 			rec := g.s.Supervisor(topLevel(k.Supervisor))
 			if holder, _ := g.s.NameOf(name); holder != k && rec != nil && rec.Status == sup.StatusRunning && rec.Created < g.s.index {
-				g.Fatalf("%s lost the name %q", k, name)
+				g.Fatalf("the name %q is held by %v, want it to stay with %s", name, holder, k)
 			}
 		}
 	}

@@ -51,9 +51,19 @@ func checkNetworks(g *scenario) {
 				if c.Phase == Placed && c.LastExit == nil && !c.Disconnected() && !c.Hanging && c.Why == 0 && sibling.Settled {
 					g.Fatalf("clients do not wait for the first start of %s", c.Key)
 				}
-				if c.Key.Supervisor != n.Supervisor || c.Inc != b.Backend.Inc || c.Phase == Stopping ||
-					slices.ContainsFunc(c.Spec.Aliases, func(alias string) bool { return !slices.Contains(sibling.Names(), alias) }) {
-					g.Fatalf("%s/%s has the backend %+v", n.Supervisor, sibling.ID, b)
+				if c.Key.Supervisor != n.Supervisor {
+					g.Fatalf("%s/%s has the backend %s, want only children of its own supervisor",
+						n.Supervisor, sibling.ID, c.Key)
+				}
+				if c.Inc != b.Backend.Inc {
+					g.Fatalf("the backend %s has the incarnation %v, want %v", c.Key, b.Backend.Inc, c.Inc)
+				}
+				if c.Phase == Stopping {
+					g.Fatalf("%s/%s has the backend %s, want none that is stopping", n.Supervisor, sibling.ID, c.Key)
+				}
+				if slices.ContainsFunc(c.Spec.Aliases, func(alias string) bool { return !slices.Contains(sibling.Names(), alias) }) {
+					g.Fatalf("the backend %s has the names %q, want all of its aliases %q",
+						c.Key, sibling.Names(), c.Spec.Aliases)
 				}
 			}
 		}
@@ -64,7 +74,7 @@ func checkNetworks(g *scenario) {
 		}
 		// The children of a template have no names (names.md).
 		if clients[c.Key] && c.Phase == Running && !backends[c.Key] && !g.s.Supervisor(c.Key.Supervisor).hasTemplate() {
-			g.Fatalf("%s has no name", c.Key)
+			g.Fatalf("the running client %s is no backend of its network, want it to have a name there", c.Key)
 		}
 	}
 }

@@ -40,8 +40,14 @@ func checkServices(g *scenario) {
 	for _, service := range g.s.Services().Ports {
 		services[service.Listen] = service
 		for _, b := range service.Backends {
-			if c := g.s.Child(b.Key); c.Phase != Running || c.Inc != b.Inc || topLevel(b.Key.Supervisor) != topLevel(service.Owner.Supervisor) {
-				g.Fatalf("%s has the backend %+v", service.Listen, b)
+			switch c := g.s.Child(b.Key); {
+			case c.Phase != Running:
+				g.Fatalf("the backend %s of %s is %s, want it running", b.Key, service.Listen, c.Phase)
+			case c.Inc != b.Inc:
+				g.Fatalf("the backend %s of %s has the incarnation %v, want %v", b.Key, service.Listen, b.Inc, c.Inc)
+			case topLevel(b.Key.Supervisor) != topLevel(service.Owner.Supervisor):
+				g.Fatalf("%s has the backend %s, want only children from the tree of %s",
+					service.Listen, b.Key, service.Owner)
 			}
 		}
 	}
@@ -55,8 +61,12 @@ func checkServices(g *scenario) {
 				}
 				trees[p.Listen.Port()] = tree
 				service, ok := services[p.Listen]
-				if !ok || c.Phase == Running && !slices.ContainsFunc(service.Backends, func(b Backend) bool { return b.Key == c.Key }) {
-					g.Fatalf("%s is missing from the service %s", c.Key, p.Listen)
+				if !ok {
+					g.Fatalf("%s publishes %s, but there is no such service", c.Key, p.Listen)
+				}
+				if c.Phase == Running && !slices.ContainsFunc(service.Backends, func(b Backend) bool { return b.Key == c.Key }) {
+					g.Fatalf("the service %s has the backends %+v, want the running %s among them",
+						p.Listen, service.Backends, c.Key)
 				}
 			}
 		}

@@ -28,7 +28,7 @@ func TestCombinedRegressions(t *testing.T) {
 	for _, path := range paths {
 		t.Run(strings.TrimSuffix(filepath.Base(path), regressionSuffix), func(t *testing.T) {
 			if g, failure := runLog(t, readLogs(t, path)[0]); failure != "" {
-				t.Fatal(formatLog(g.log) + failure)
+				t.Fatalf("replaying the log failed:\n%s%s", formatLog(g.log), failure)
 			}
 		})
 	}

@@ -46,8 +46,14 @@ func checkRoutes(g *scenario) {
 			g.Fatalf("the secret of %s is missing", r.Name())
 		}
 		for _, b := range r.Backends {
-			if c := g.s.Child(b.Key); c.Phase != Running || c.Inc != b.Inc || (b.Version == 0) != (r.StickyKey == "") {
-				g.Fatalf("%s has the backend %+v", r.Name(), b)
+			switch c := g.s.Child(b.Key); {
+			case c.Phase != Running:
+				g.Fatalf("the backend %s of %s is %s, want it running", b.Key, r.Name(), c.Phase)
+			case c.Inc != b.Inc:
+				g.Fatalf("the backend %s of %s has the incarnation %v, want %v", b.Key, r.Name(), b.Inc, c.Inc)
+			case (b.Version == 0) != (r.StickyKey == ""):
+				g.Fatalf("the backend %s of %s has version %d with the sticky key %q, want both or neither",
+					b.Key, r.Name(), b.Version, r.StickyKey)
 			}
 		}
 	}
@@ -59,9 +65,14 @@ func checkRoutes(g *scenario) {
 		if c.Spec.Route.Sticky && r.StickyKey == "" {
 			g.Fatalf("the route of %s is not sticky", c.Key)
 		}
-		if topLevel(r.Owner.Supervisor) != topLevel(c.Key.Supervisor) || c.Phase == Stopping && !r.Draining ||
-			c.Phase == Running && !slices.ContainsFunc(r.Backends, func(b Backend) bool { return b.Key == c.Key }) {
-			g.Fatalf("%s is missing from its route %+v", c.Key, r)
+		if topLevel(r.Owner.Supervisor) != topLevel(c.Key.Supervisor) {
+			g.Fatalf("the route of %s is owned by %s, want an owner in the same tree", c.Key, r.Owner)
+		}
+		if c.Phase == Stopping && !r.Draining {
+			g.Fatalf("%s is stopping, but its route is not draining: %+v", c.Key, r)
+		}
+		if c.Phase == Running && !slices.ContainsFunc(r.Backends, func(b Backend) bool { return b.Key == c.Key }) {
+			g.Fatalf("the route %s has the backends %+v, want the running %s among them", r.Name(), r.Backends, c.Key)
 		}
 	}
 }

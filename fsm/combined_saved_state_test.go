@@ -221,7 +221,7 @@ func (g *scenario) checkKeysHaveReturned() {
 			continue // its first start failed during an apply, which defers the deletion (saved-state.md)
 		}
 		if isKey(&Child{Key: d.Key}) && d.Kept != nil && (!d.Kept.NoState || d.Kept.Alarms != nil) && template(d.Key.Supervisor) != nil {
-			g.Fatalf("%s has not returned", d.Key)
+			g.Fatalf("the checkpoint of the key %s is still detached, want the key to have returned", d.Key)
 		}
 	}
 	// A Start that is under way or being undone leaves retained keys alone (saved-state.md).

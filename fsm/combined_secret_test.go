@@ -62,7 +62,8 @@ func namedSecretsExist(g *scenario, e Entry) func(Applied) {
 	return func(Applied) {
 		for _, old := range before {
 			if now := g.s.Secret(old.Name); old.Owner != "" && now != nil && (now.Puts != 1 || now.Owner == "") {
-				g.Fatalf("the generated secret %s was changed", old.Name)
+				g.Fatalf("the generated secret %s has %d puts and the owner %q, want 1 put and an owner",
+					old.Name, now.Puts, now.Owner)
 			}
 		}
 		var unused []string

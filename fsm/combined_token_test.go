@@ -42,8 +42,12 @@ func onlyCreationAddsTokens(g *scenario, e Entry) func(Applied) {
 			created := slices.ContainsFunc(e.Commands, func(c Command) bool {
 				return c.ChangeTokens != nil && c.ChangeTokens.Create != nil && c.ChangeTokens.Create.SHA256 == t.SHA256
 			})
-			if i > 0 && now.Tokens[i-1].Name >= t.Name || before != nil && !created && !slices.Contains(before.Tokens, t) {
-				g.Fatalf("the tokens changed from %v to %v", before, now)
+			if i > 0 && now.Tokens[i-1].Name >= t.Name {
+				g.Fatalf("the tokens are %v, want them sorted by name without duplicates", now.Tokens)
+			}
+			if before != nil && !created && !slices.Contains(before.Tokens, t) {
+				g.Fatalf("the tokens changed from %v to %v, want no new token without a command that creates it",
+					before, now)
 			}
 		}
 	}

@@ -52,13 +52,18 @@ func (g *generator) checkConverges() {
 	g.settleAndAdvance(60)
 	for sv := range g.s.supervisors.All() {
 		rec := sv.record
-		if rec.Op != nil || len(rec.Queue) > 0 || rec.Status != sup.StatusRunning && rec.Status != sup.StatusStopped {
-			g.rt.Fatalf("%s is %s with operation %+v, and %d requests wait", rec.Name, rec.Status, rec.Op, len(rec.Queue))
+		if rec.Op != nil || len(rec.Queue) > 0 {
+			g.rt.Fatalf("%s has the operation %+v and %d waiting requests after settling, want none",
+				rec.Name, rec.Op, len(rec.Queue))
+		}
+		if rec.Status != sup.StatusRunning && rec.Status != sup.StatusStopped {
+			g.rt.Fatalf("%s is %s after settling, want running or stopped", rec.Name, rec.Status)
 		}
 		for c := range sv.children.All() {
 			ended := c.Phase == Unplaced && !c.Wants && c.Spec.Restart == sup.Transient && c.LastExit != nil && c.LastExit.Reason.Clean()
 			if c.Phase != Running && !ended && !c.Halted {
-				g.rt.Fatalf("%s, %s, is %s after %+v", c.Key, c.Spec.Restart, c.Status(g.s.clock), c.LastExit)
+				g.rt.Fatalf("the %s child %s is %s after the exit %+v, want it running, halted or cleanly ended",
+					c.Spec.Restart, c.Key, c.Status(g.s.clock), c.LastExit)
 			}
 		}
 	}

@@ -66,7 +66,8 @@ func (d *dropped) step(c Command) {
 	before := d.s.history.newest
 	again := d.apply(c)
 	if r := again.Results[0]; c.Request == nil && r.Status != Stale || c.Request != nil && r.Status == Refused {
-		d.t.Fatalf("repeated after a leader change, %s is %d", kindOf(c), r.Status)
+		d.t.Fatalf("%s has the status %d when repeated after a leader change, want stale, or no refusal for a request",
+			kindOf(c), r.Status)
 	}
 	if len(again.Changed) > 0 || d.s.history.newest != before {
 		d.t.Fatalf("repeated after a leader change, %s changes %v", kindOf(c), again.Changed)

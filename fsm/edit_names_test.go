@@ -45,7 +45,7 @@ func TestNamesAreBounded(t *testing.T) {
 		"a name alone": {SetName: &SetName{Name: "late", Key: key("full", "w0")}},
 	} {
 		if res := w.apply(c).Results[0]; res.Problem == nil || res.Problem.Code != sup.CodeQuotaExceeded {
-			t.Errorf("%s: %+v", what, res)
+			t.Errorf("adding %s beyond the limit of names: got %+v, want %s", what, res, sup.CodeQuotaExceeded)
 		}
 	}
 	w.reboot()

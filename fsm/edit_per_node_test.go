@@ -74,15 +74,27 @@ func TestPerNodeSetFollowsNodes(t *testing.T) {
 	w.settle()
 	w.reboot()
 	w.wantHost("a:running exp@n0:running:1 exp@n1:running:1 exp@n2:running:1 z:running")
-	if stay := w.s.Staying("n2", 10); len(stay) > 0 || w.s.PerNodeCountOn("n2") != 1 || w.s.CountOf("host", "n2") != 0 {
-		t.Fatalf("the member counts as an ordinary child of its node; staying: %v", stay)
+	switch stay := w.s.Staying("n2", 10); {
+	case len(stay) > 0:
+		t.Fatalf("Staying(n2) = %v, want no children", stay)
+	case w.s.PerNodeCountOn("n2") != 1:
+		t.Fatalf("PerNodeCountOn(n2) = %d, want 1", w.s.PerNodeCountOn("n2"))
+	case w.s.CountOf("host", "n2") != 0:
+		t.Fatalf("CountOf(host, n2) = %d, want 0 because a member is no ordinary child", w.s.CountOf("host", "n2"))
 	}
 	declared := spec("host", children...)
 	export, _ := w.s.Manifest("host", 0)
 	changes, _ := w.s.Changes(&declared)
 	history, _ := w.s.History("host")
-	if len(changes)+len(export.Diff(declared)) > 0 || len(history) != 1 || w.s.ETag("host") != etag {
-		t.Fatalf("the nodes changed the manifest: changes %v, export %s, history %v", changes, compact(export), history)
+	if len(changes)+len(export.Diff(declared)) > 0 {
+		t.Fatalf("after the nodes changed, the manifest has the changes %v and the export %s, want it as declared",
+			changes, compact(export))
+	}
+	if len(history) != 1 {
+		t.Fatalf("after the nodes changed, the history is %v, want one revision", history)
+	}
+	if w.s.ETag("host") != etag {
+		t.Fatalf("after the nodes changed, the ETag is %v, want %v as before", w.s.ETag("host"), etag)
 	}
 
 	w.ask(Command{StopSupervisor: &StopSupervisor{Name: "host"}})
@@ -120,8 +132,11 @@ func TestPerNodeRolloutSkipsAbsentAndBrokenMembers(t *testing.T) {
 	if h := w.s.Health("host"); h != (sup.Health{Status: sup.HealthHealthy, Ready: 2, Desired: 2, Disconnected: 1}) {
 		t.Errorf("health %+v, want the lost member not to be desired", h)
 	}
-	if r := w.s.Supervisor("host").Rollout; r.Status != sup.RolloutSucceeded || r.Skipped != 2 || w.s.Child(key("host", "exp@n3")).Why != WhyRestart {
-		t.Fatalf("rollout %+v, %s", r, compact(w.s.Child(key("host", "exp@n3"))))
+	switch r := w.s.Supervisor("host").Rollout; {
+	case r.Status != sup.RolloutSucceeded || r.Skipped != 2:
+		t.Fatalf("the rollout is %+v, want it to have succeeded with 2 members skipped", r)
+	case w.s.Child(key("host", "exp@n3")).Why != WhyRestart:
+		t.Fatalf("the absent member is %s, want it marked for a restart", compact(w.s.Child(key("host", "exp@n3"))))
 	}
 }
 
@@ -150,7 +165,7 @@ func TestScalingLeavesPerNodeMembersUnchanged(t *testing.T) {
 
 	apply, refusal := resolveScale(p.s, &Scale{Set: key("app", "web"), Count: 2})
 	if refusal != nil {
-		t.Fatal(refusal)
+		t.Fatalf("scaling app/web to 2 was refused: %v", refusal)
 	}
 	p.ask(Command{ApplyManifest: apply})
 	p.run("finish")
@@ -185,7 +200,10 @@ func TestPerNodeScheduleWaitsForItsNode(t *testing.T) {
 	if w.s.MayAdvance(w.s.Child(lost)) || !w.s.MayAdvance(w.s.Child(key("host", "exp@n2"))) {
 		t.Fatal("only the schedule on the down node must wait")
 	}
-	if changed := w.register("n3").Changed; len(changed) != 1 || changed[0] != lost || !w.s.MayAdvance(w.s.Child(lost)) {
-		t.Fatalf("the leader is not told that the schedule continues: %v", changed)
+	switch changed := w.register("n3").Changed; {
+	case len(changed) != 1 || changed[0] != lost:
+		t.Fatalf("registering n3 reported %v as changed, want only %s", changed, lost)
+	case !w.s.MayAdvance(w.s.Child(lost)):
+		t.Fatalf("MayAdvance(%s) = false after its node returned, want true", lost)
 	}
 }

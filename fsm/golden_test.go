@@ -92,7 +92,7 @@ func writeGolden(t *testing.T, version int) {
 	for seed := range uint64(goldenScenarios) {
 		g, failure := runScenario(seed, nil, nil)
 		if failure != "" {
-			t.Fatal(failure)
+			t.Fatalf("the scenario of seed %d failed: %s", seed, failure)
 		}
 		add(fmt.Sprint("scenario_", seed), g.log)
 	}

@@ -104,7 +104,7 @@ func TestScaleDoesNotRemoveDynamicChildOfSubtree(t *testing.T) {
 	}
 	p.run("terminate app/tier/extra | finish")
 	if _, problem := p.s.ScaleBase(scale); problem != nil {
-		t.Error(problem)
+		t.Errorf("ScaleBase after the dynamic child was terminated = %v, want no problem", problem)
 	}
 }
 

@@ -32,8 +32,13 @@ func TestBulkEntriesAreCompressedFromVersion3(t *testing.T) {
 		t.Errorf("got %d bytes with version byte %#x, and %d compressed", len(plain), plain[1], len(compressed))
 	}
 	for _, b := range [][]byte{plain, compressed} {
-		if got, err := Decode(b); err != nil || !reflect.DeepEqual(got, e) || EntrySize(b) != len(plain) {
-			t.Errorf("version byte %#x: round trip failed: size %d, error %v", b[1], EntrySize(b), err)
+		switch got, err := Decode(b); {
+		case err != nil:
+			t.Errorf("version byte %#x: Decode failed: %v", b[1], err)
+		case !reflect.DeepEqual(got, e):
+			t.Errorf("version byte %#x: Decode returned %s, want %s", b[1], compact(got), compact(e))
+		case EntrySize(b) != len(plain):
+			t.Errorf("version byte %#x: EntrySize = %d, want %d", b[1], EntrySize(b), len(plain))
 		}
 	}
 	for name, b := range map[string][]byte{

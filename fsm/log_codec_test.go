@@ -67,7 +67,7 @@ func TestEntriesOfOtherVersionsAreRefused(t *testing.T) {
 		"a string in place of a number":       seal(format.Version, map[int]any{1: "x"}),
 	} {
 		if _, err := Decode(b); !errors.Is(err, ErrUnknownVersion) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("decoding %s: got %v, want %v", name, err, ErrUnknownVersion)
 		}
 	}
 }

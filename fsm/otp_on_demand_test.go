@@ -111,8 +111,11 @@ func TestFullRequestTableRefusesMessagesAndKeepsResults(t *testing.T) {
 	if r := apply(claim("0", key("app", "alice"))); r.Outcome == nil || len(r.Outcome.Reply) != MaxReply {
 		t.Error("the first reply was evicted")
 	}
-	if r := apply(claim("new", key("app", "alice"))); r.Problem == nil || r.Problem.Code != sup.CodeBusy || p.s.requests.get("new") != nil {
-		t.Errorf("a new message: got %+v, want busy and an unused key", r)
+	switch r := apply(claim("new", key("app", "alice"))); {
+	case r.Problem == nil || r.Problem.Code != sup.CodeBusy:
+		t.Errorf("a new message to a full table: got %+v, want %s", r, sup.CodeBusy)
+	case p.s.requests.get("new") != nil:
+		t.Error("the refused message is in the request table, want its key unused")
 	}
 	if r := apply(claim("operator", sup.Key{})); r.Status != Pending {
 		t.Errorf("an operator's request: got %+v", r)

@@ -26,8 +26,11 @@ func (w *world) wantCode(want sup.Code, c Command) {
 	w.t.Helper()
 	key := w.ask(c)
 	w.settle()
-	if o, _, _ := w.s.Outcome(key); o == nil || o.Problem == nil && want != "" || o.Problem != nil && o.Problem.Code != want {
-		w.t.Fatalf("%s: got %+v, want %q", compact(c), o, want)
+	switch o, _, _ := w.s.Outcome(key); {
+	case o == nil:
+		w.t.Fatalf("%s has no outcome, want one with the code %q", compact(c), want)
+	case o.Problem == nil && want != "" || o.Problem != nil && o.Problem.Code != want:
+		w.t.Fatalf("%s: got the problem %+v, want the code %q", compact(c), o.Problem, want)
 	}
 }
 
@@ -116,8 +119,11 @@ func TestRestartOfSecretUsers(t *testing.T) {
 	slices.Sort(restarted)
 	info, _ := w.s.SecretInfo("db")
 	want := []string{"app/a", "app/in/c"}
-	if r := w.s.Supervisor("app").Rollout; !slices.Equal(restarted, want) || r.Total != 2 || r.Done != 2 {
-		t.Errorf("restarted %v in rollout %+v, want %v", restarted, r, want)
+	switch r := w.s.Supervisor("app").Rollout; {
+	case !slices.Equal(restarted, want):
+		t.Errorf("restarted %v, want %v", restarted, want)
+	case r.Total != 2 || r.Done != 2:
+		t.Errorf("the rollout has done %d of %d children, want 2 of 2", r.Done, r.Total)
 	}
 	if !slices.Equal(info.Users, want) || !slices.Equal(info.Supervisors, []sup.Name{"app"}) {
 		t.Errorf("got %+v, want the users %v", info, want)
@@ -134,11 +140,14 @@ func TestSecretQuotas(t *testing.T) {
 	}
 	for i := range MaxSecretBytes / sup.MaxSecret {
 		if p := put(i, value); p != nil {
-			t.Fatal(p)
+			t.Fatalf("putting secret %d within the size limit was refused: %v", i, p)
 		}
 	}
-	if p := put(0, value); p == nil || p.Bound != MaxSecretBytes || s.Secret("s0").Puts != 1 {
-		t.Errorf("beyond the size limit: %v", p)
+	switch p := put(0, value); {
+	case p == nil || p.Bound != MaxSecretBytes:
+		t.Errorf("a put beyond the size limit: got %+v, want a problem with the bound %d", p, MaxSecretBytes)
+	case s.Secret("s0").Puts != 1:
+		t.Errorf("s0 has %d puts after a refused one, want 1", s.Secret("s0").Puts)
 	}
 	for i := s.secrets.Len(); i < MaxSecrets; i++ {
 		put(i, nil)

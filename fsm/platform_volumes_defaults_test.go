@@ -21,7 +21,7 @@ func applyJSON(w *world, manifest string) *Outcome {
 	m.Name = "shop"
 	m, wrong := m.WithDefaults().Prepared() // a request gets its defaults more than once
 	if wrong != nil {
-		w.t.Fatal(wrong)
+		w.t.Fatalf("the manifest is invalid: %v", wrong)
 	}
 	request := w.ask(Command{ApplyManifest: &ApplyManifest{Spec: m}})
 	w.settle()
@@ -101,7 +101,7 @@ func TestSlotIsKeptAsItsIncarnationWasStarted(t *testing.T) {
 	applyJSON(w, `{"children": [{`+dbCommand+`}]}`)
 	o := applyJSON(w, `{"children": [{`+dbCommand+`, "on_disconnect": "stop"}]}`)
 	if len(o.Changes) != 1 || o.Changes[0].Action != sup.ChangeSet || string(o.Changes[0].To) != `"stop"` {
-		t.Errorf("the changes are %+v", o.Changes)
+		t.Errorf(`changing on_disconnect made the changes %+v, want one that sets it to "stop"`, o.Changes)
 	}
 	w.apply(Command{NodeDown: &NodeDown{Node: "n1", Session: w.s.Node("n1").Session}})
 	if !w.s.Child(key("shop", "db")).Disconnected() {

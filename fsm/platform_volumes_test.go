@@ -40,8 +40,11 @@ func TestVolumeRecordsTheUseAndRetirementOfCopies(t *testing.T) {
 	use("a", 6, 0)
 	use("b", 3, 3)
 	removed := bind("b", "stray", "a")
-	if v := s.Volume(k); v.Used != 3 || v.RetiredAt["a"] != moved || v.RetiredAt["stray"] != removed {
-		t.Errorf("got %+v, want a retired at %d and stray at %d", v, moved, removed)
+	switch v := s.Volume(k); {
+	case v.Used != 3:
+		t.Errorf("the volume was last used at %d, want 3", v.Used)
+	case v.RetiredAt["a"] != moved || v.RetiredAt["stray"] != removed:
+		t.Errorf("the copies were retired at %v, want a at %d and stray at %d", v.RetiredAt, moved, removed)
 	}
 }
 
@@ -54,8 +57,13 @@ func TestNodeWithVolumeIsRemovedOnlyWhenConfirmed(t *testing.T) {
 			{ForgetNode: &ForgetNode{Node: "n8"}},
 			{ForgetNode: &ForgetNode{Node: "n8", WithVolumes: true}},
 		}}).Results
-		if p := results[1].Problem; (p != nil) != guarded || guarded && (!strings.Contains(p.Detail, "app/data") || results[2].Status != OK) {
-			t.Errorf("version %d: got %+v", version, results)
+		switch p := results[1].Problem; {
+		case (p != nil) != guarded:
+			t.Errorf("version %d: forgetting a node with a volume: got the problem %v, want refused = %t",
+				version, p, guarded)
+		case guarded && (!strings.Contains(p.Detail, "app/data") || results[2].Status != OK):
+			t.Errorf("version %d: got %q and then %+v, want a refusal that names app/data and then success with WithVolumes",
+				version, p.Detail, results[2])
 		}
 	}
 }

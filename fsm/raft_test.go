@@ -46,8 +46,13 @@ func TestFSMAppliesBatches(t *testing.T) {
 		t.Fatalf("%d responses for %d logs", len(answers), len(logs))
 	}
 	last := logs[len(logs)-1].Index
-	if a, ok := answers[len(answers)-1].(Applied); !ok || a.Index != last || len(told) != len(logs)-1 || told[len(told)-1] != last || f.Index() != last {
-		t.Fatalf("last response %+v, notifications %v, index %d", answers[len(answers)-1], told, f.Index())
+	switch a, ok := answers[len(answers)-1].(Applied); {
+	case !ok || a.Index != last:
+		t.Fatalf("the last response is %+v, want Applied with the index %d", answers[len(answers)-1], last)
+	case len(told) != len(logs)-1 || told[len(told)-1] != last:
+		t.Fatalf("watchers were notified of %v, want %d indexes that end with %d", told, len(logs)-1, last)
+	case f.Index() != last:
+		t.Fatalf("Index() = %d, want %d", f.Index(), last)
 	}
 	f.View(func(s *State) {
 		if err := s.Check(); err != nil || s.Cluster() != "c" {
@@ -76,12 +81,15 @@ func TestFSMIgnoresEntryOfPreviousTerm(t *testing.T) {
 	})
 	for i, a := range answers {
 		if err, failed := a.(error); failed != (i%2 == 1) || failed && !errors.Is(err, ErrFormerTerm) {
-			t.Errorf("answer %d is %v", i, a)
+			t.Errorf("answer %d is %v, want %q for the odd answers and no error for the others", i, a, ErrFormerTerm)
 		}
 	}
 	f.View(func(s *State) {
-		if s.Gen() != 4 || s.Index() != 3 || told != 2 {
-			t.Errorf("generation %d at entry %d, %d notifications", s.Gen(), s.Index(), told)
+		switch {
+		case s.Gen() != 4 || s.Index() != 3:
+			t.Errorf("the generation is %d at entry %d, want 4 at entry 3", s.Gen(), s.Index())
+		case told != 2:
+			t.Errorf("watchers were notified %d times, want 2", told)
 		}
 	})
 }
@@ -109,8 +117,11 @@ func TestFSMStopsAtDamagedEntry(t *testing.T) {
 	if err := f.WaitIndex(t.Context(), 9); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("wait: %v", err)
 	}
-	if a, ok := f.Apply(&raft.Log{Index: 20, Type: raft.LogCommand, Data: entries[0]}).(error); !ok || a == nil || f.Index() != 2 {
-		t.Errorf("a broken FSM applies: %v", a)
+	switch a, ok := f.Apply(&raft.Log{Index: 20, Type: raft.LogCommand, Data: entries[0]}).(error); {
+	case !ok || a == nil:
+		t.Error("Apply after a damaged entry returned no error, want one")
+	case f.Index() != 2:
+		t.Errorf("Index() = %d after a damaged entry, want it to stay at 2", f.Index())
 	}
 	if _, err := f.Snapshot(); err == nil {
 		t.Error("a broken FSM makes snapshots")
@@ -200,7 +211,7 @@ func TestFSMUnderRaft(t *testing.T) {
 		t.Error("the state differs after a restart from a snapshot")
 	}
 	if len(restored) == 0 || !restored[0].Restored || restored[0].Index != index {
-		t.Errorf("watchers received %+v", restored)
+		t.Errorf("watchers received %+v, want a restore at index %d first", restored, index)
 	}
 }
 

@@ -51,7 +51,7 @@ func TestReadsReturnCopies(t *testing.T) {
 		scribble(reflect.ValueOf(answer))
 	}
 	if d := cmp.Diff(before, text(read())); d != "" {
-		t.Error(d)
+		t.Errorf("modifying the answers changed the state (-before +after):\n%s", d)
 	}
 }
 

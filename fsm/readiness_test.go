@@ -45,7 +45,7 @@ func TestUnreadyReplicas(t *testing.T) {
 	w.recheck("web.2", 2, "") // overtaken
 	w.reboot()
 	if h := w.s.Health("host"); h.Ready != 1 || h.Unready != 1 || h.Status != sup.HealthDegraded {
-		t.Fatalf("%+v", h)
+		t.Fatalf("Health(host) = %+v, want degraded with 1 ready and 1 unready replica", h)
 	}
 	if got := w.s.describeFailing(w.s.Child(second)); got != "web.2 is failing its readiness probe; see `supnode ps host`" {
 		t.Fatalf("the problem is described as %q", got)
@@ -68,6 +68,6 @@ func TestUnreadyReplicas(t *testing.T) {
 	w.settle()
 	w.wantHost("web.1:running:1 web.2:running:2")
 	if r := w.s.Supervisor("host").Rollout; r.Status != sup.RolloutFailed || r.Failed != "web.2" {
-		t.Fatalf("%+v", r)
+		t.Fatalf("the rollout is %+v, want it to have failed at web.2", r)
 	}
 }

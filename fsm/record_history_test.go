@@ -76,7 +76,8 @@ func TestVerificationChecksEveryChunkButKeepsOne(t *testing.T) {
 		}
 		restored, err := restore(&snapshot, restoreOptions{dropsEvents: true})
 		if damage != nil && !errors.Is(err, ErrCorrupt) || damage == nil && err != nil {
-			t.Errorf("%s: got the error %v", name, err)
+			t.Errorf("%s: restore returned the error %v, want ErrCorrupt for a damaged snapshot and none otherwise",
+				name, err)
 		} else if err == nil && len(restored.history.chunks) != 1 {
 			t.Errorf("%s: kept %d chunks, want 1", name, len(restored.history.chunks))
 		}

@@ -17,7 +17,8 @@ func TestNodeStatusTimestamp(t *testing.T) {
 		since := func(what string) {
 			t.Helper()
 			if got := s.Node("a").Since; want && got != s.wall || !want && got != 0 {
-				t.Errorf("version %d: %s since %d, now is %d", version, what, got, s.wall)
+				t.Errorf("version %d: the node is %s since %d, want %d (now) if the version records it (%t), or else 0",
+					version, what, got, s.wall, want)
 			}
 		}
 		apply(Command{Bootstrap: &Bootstrap{Cluster: "c", Version: version, Settings: Settings{HeartbeatInterval: 500e6, LeaseTTL: 3e9, FastFailover: "off", EventHistory: 4096}}})

@@ -59,7 +59,7 @@ func (p *player) doDirected(t *testing.T, order string) {
 	case "manifest":
 		m, invalid := parseJSON[sup.Spec](t, rest).Prepared()
 		if invalid != nil {
-			t.Fatal(invalid)
+			t.Fatalf("the manifest %s is invalid: %v", rest, invalid)
 		}
 		p.ask(Command{ApplyManifest: &ApplyManifest{Spec: m}})
 	case "child":
@@ -102,7 +102,7 @@ func (p *player) doDirected(t *testing.T, order string) {
 
 func parseJSON[T any](t *testing.T, text string) (v T) {
 	if err := json.Unmarshal([]byte(text), &v); err != nil {
-		t.Fatalf("%s: %v", text, err)
+		t.Fatalf("parsing %s: %v", text, err)
 	}
 	return v
 }

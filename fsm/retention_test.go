@@ -259,7 +259,7 @@ func TestDryRunWarnsAboutDiscardedCheckpoints(t *testing.T) {
 		p.run("nodes n1 | start app a b max=0/5s | finish | keep app/a 1 | keep app/b 2 | " + script + " | finish")
 		got := strings.Join(p.s.CheckpointWarnings(&sup.Spec{Name: "app", Children: []sup.ChildSpec{{ID: "a"}}}), "\n")
 		if !strings.Contains(got, want) || want == "" && got != "" {
-			t.Errorf("%s: got %q, want %q", script, got, want)
+			t.Errorf("after %s: got the warnings %q, want %q", script, got, want)
 		}
 	}
 }
@@ -284,6 +284,7 @@ func TestFailedSubtreeChangeNamesWhatWasReverted(t *testing.T) {
 	p := newPlayer(t, format.Version)
 	p.run("nodes n1 | start app sub{;x} | finish | apply app sub{one_for_all;z} | ended app/sub/x shutdown | leader | initfailed app/sub/z no | finish")
 	if o, _, _ := p.s.Outcome("k2"); !strings.Contains(o.Problem.Detail, `sub-supervisor "app/sub" was reverted`) {
-		t.Error(o.Problem.Detail)
+		t.Errorf(`the failed apply reports %q, want it to say that the sub-supervisor "app/sub" was reverted`,
+			o.Problem.Detail)
 	}
 }

@@ -115,8 +115,13 @@ func TestWrittenInitTimeoutIsLearnedWithoutRestart(t *testing.T) {
 			stored, _ := w.s.Export("shop", 0)
 			export, _ := json.Marshal(stored.WithoutVolumeDefaults())
 			c := w.s.Child(before.Key)
-			if c.Inc != before.Inc || c.Spec.HasInitTimeout() != inChild || strings.Contains(string(export), "init_timeout") != inExport {
-				t.Errorf("%s: %s is %s and exported as %s", manifest, when, compact(c), export)
+			switch {
+			case c.Inc != before.Inc:
+				t.Errorf("%s: %s has the incarnation %v, want %v as before", manifest, when, c.Inc, before.Inc)
+			case c.Spec.HasInitTimeout() != inChild:
+				t.Errorf("%s: %s has HasInitTimeout() = %t, want %t", manifest, when, c.Spec.HasInitTimeout(), inChild)
+			case strings.Contains(string(export), "init_timeout") != inExport:
+				t.Errorf("%s: %s is exported as %s, want init_timeout present = %t", manifest, when, export, inExport)
 			}
 			if o := applyJSON(w, string(export)); len(o.Changes) > 0 {
 				t.Errorf("%s: %s its export changes %+v", manifest, when, o.Changes)

@@ -29,7 +29,7 @@ func checkStepIndexes(t tb, s *State) {
 				t.Fatalf("%s is not watched", c.Key)
 			}
 			if x.watched[c.Key.Child] == turnAwaitsReport && (c.Turn == nil || c.Turn.Suspended || c.Step == nil || c.inStep(StepQueued) || c.inStep(StepDone)) {
-				t.Fatalf("%s is wrongly counted as an active turn", c.Key)
+				t.Fatalf("%s is counted as an active turn, but has no turn or step in progress: %s", c.Key, compact(c))
 			}
 			if c.inStep(StepQueued) && !slices.Contains(queue, c.Key.Child) {
 				t.Fatalf("%s is missing from the queue", c.Key)

@@ -21,7 +21,7 @@ func deployment(t testing.TB, children, version string) sup.Spec {
 	}
 	spec, invalid := spec.Prepared()
 	if invalid != nil {
-		t.Fatal(invalid)
+		t.Fatalf("the manifest of version %s is invalid: %v", version, invalid)
 	}
 	return spec
 }

@@ -380,7 +380,7 @@ func (p *player) command(words []string) Command {
 		h, err := time.ParseDuration(words[1])
 		ttl, err2 := time.ParseDuration(words[2])
 		if err != nil || err2 != nil {
-			p.t.Fatal(err, err2)
+			p.t.Fatalf("parsing the durations of %q: %v, %v", words, err, err2)
 		}
 		return Command{SetTTL: &SetTTL{HeartbeatInterval: int64(h), LeaseTTL: int64(ttl)}}
 	case "retired":
@@ -419,7 +419,7 @@ func (p *player) manifest(words []string, opts map[string]string) sup.Spec {
 		n, err := strconv.Atoi(m)
 		within, err2 := time.ParseDuration(d)
 		if err != nil || err2 != nil {
-			p.t.Fatal(err, err2)
+			p.t.Fatalf("parsing max=%s: %v, %v", opts["max"], err, err2)
 		}
 		sp.Intensity = &sup.Intensity{MaxRestarts: n, Within: sup.Of(within), Exceeded: sup.Exceeded(opts["exceeded"])}
 	}

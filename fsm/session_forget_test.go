@@ -24,8 +24,10 @@ func TestRevokedNodesAreKept(t *testing.T) {
 		r := apply(Command{Register: &Register{Node: n, ID: "id", Level: 2}})
 		apply(Command{Left: &Left{Node: n, Session: r.Session}})
 	}
-	if got := []ResultStatus{forget("b", false), forget("b", false), forget("b", true), forget("a", true), forget("typo", true)}; !slices.Equal(got, []ResultStatus{OK, Refused, OK, OK, Refused}) {
-		t.Errorf("%v", got)
+	got := []ResultStatus{forget("b", false), forget("b", false), forget("b", true), forget("a", true), forget("typo", true)}
+	want := []ResultStatus{OK, Refused, OK, OK, Refused}
+	if !slices.Equal(got, want) {
+		t.Errorf("forgetting b twice, and then revoking b, a and an unknown node: got %v, want %v", got, want)
 	}
 	apply(Command{Register: &Register{Node: "a", ID: "other", Level: 2}})
 	var b bytes.Buffer
@@ -36,7 +38,12 @@ func TestRevokedNodesAreKept(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := restored.Revoked(); len(got) != 2 || got[0].Node != "a" || got[1].Node != "b" || got[1].Wall >= got[0].Wall || !slices.Equal(got, s.Revoked()) {
-		t.Errorf("%v, was %v", got, s.Revoked())
+	switch got := restored.Revoked(); {
+	case len(got) != 2 || got[0].Node != "a" || got[1].Node != "b":
+		t.Errorf("Revoked() = %v after a restore, want a and b", got)
+	case got[1].Wall >= got[0].Wall:
+		t.Errorf("Revoked() = %v after a restore, want b revoked before a", got)
+	case !slices.Equal(got, s.Revoked()):
+		t.Errorf("Revoked() = %v after a restore, want %v as before", got, s.Revoked())
 	}
 }

@@ -63,8 +63,13 @@ func TestU2RestartsThatWouldCostTheQuorumAreRefused(t *testing.T) {
 		if p := w.announce(c.node).Problem; p != nil {
 			got = p.Detail
 		}
-		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") || w.s.Node(c.node).Restarting() != (got == "") {
-			t.Errorf("%s of %v after %s: got %q, want %q", c.node, c.servers, c.other, got, c.want)
+		switch {
+		case !strings.Contains(got, c.want) || (got == "") != (c.want == ""):
+			t.Errorf("restarting %s of %v after %s: got the refusal %q, want %q",
+				c.node, c.servers, c.other, got, c.want)
+		case w.s.Node(c.node).Restarting() != (got == ""):
+			t.Errorf("restarting %s of %v after %s: Restarting() = %t, want %t",
+				c.node, c.servers, c.other, w.s.Node(c.node).Restarting(), got == "")
 		}
 	}
 }
@@ -103,8 +108,15 @@ func TestU5ResumeEndsTheRestartAndTheExtension(t *testing.T) {
 			want.Status = sup.RestartFailed
 		}
 		now := w.s.Node("a1")
-		if _, tagged := now.Tag("zone"); *now.RestartInfo() != want || now.ExtendedUntil != 0 || now.Session != n.Session || tagged != (failure == "") {
-			t.Errorf("failure %q: %s", failure, compact(now))
+		switch _, tagged := now.Tag("zone"); {
+		case *now.RestartInfo() != want:
+			t.Errorf("failure %q: RestartInfo() = %+v, want %+v", failure, *now.RestartInfo(), want)
+		case now.ExtendedUntil != 0:
+			t.Errorf("failure %q: ExtendedUntil = %v, want 0", failure, now.ExtendedUntil)
+		case now.Session != n.Session:
+			t.Errorf("failure %q: the session is %v, want %v as before", failure, now.Session, n.Session)
+		case tagged != (failure == ""):
+			t.Errorf("failure %q: the node has the tag zone = %t, want %t", failure, tagged, failure == "")
 		}
 	}
 }

@@ -40,7 +40,7 @@ func applyActorSet(w *world, count int, arg string) sup.Spec {
 		{ID: "w", Behavior: "go", Args: sup.Args(arg), Count: &count},
 	}}.Prepared()
 	if wrong != nil {
-		w.t.Fatal(wrong)
+		w.t.Fatalf("the manifest is invalid: %v", wrong)
 	}
 	w.ask(Command{ApplyManifest: &ApplyManifest{Spec: spec}})
 	return spec

@@ -34,8 +34,14 @@ func TestEveryStateCanBeRecovered(t *testing.T) {
 		if err := g.s.Recover(r); err != nil {
 			rt.Fatal(err)
 		}
-		if !g.s.onHold || g.s.lostSlots > 0 || g.s.gen < 5 {
-			rt.Fatalf("held %t, %d slots are not free, generation %d", g.s.onHold, g.s.lostSlots, g.s.gen)
+		if !g.s.onHold {
+			rt.Fatal("the recovered state is not on hold, want it held")
+		}
+		if g.s.lostSlots > 0 {
+			rt.Fatalf("the recovered state has %d lost slots, want 0", g.s.lostSlots)
+		}
+		if g.s.gen < 5 {
+			rt.Fatalf("the recovered state has the generation %d, want at least 5", g.s.gen)
 		}
 		for _, name := range before {
 			if g.s.Supervisor(name) == nil {
@@ -60,14 +66,22 @@ func TestRecoveredStateRecordsLostServers(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.reboot()
-	if w.s.Cluster() != "new" || !w.s.CameFrom("c") || !w.s.CameFrom("disk's") || w.s.CameFrom("new") {
-		t.Errorf("cluster is %s, recovered from %+v", w.s.Cluster(), w.s.former)
+	switch {
+	case w.s.Cluster() != "new":
+		t.Errorf(`Cluster() = %q after the recovery, want "new"`, w.s.Cluster())
+	case !w.s.CameFrom("c") || !w.s.CameFrom("disk's") || w.s.CameFrom("new"):
+		t.Errorf(`the former clusters are %+v, want "c" and "disk's" but not "new"`, w.s.former)
 	}
-	if w.s.Node("n2") != nil || w.s.Node("a1") == nil || !slices.Equal(w.s.Servers(), []Server{{"n1", "disk"}}) {
-		t.Errorf("the servers are %v", w.s.Servers())
+	switch {
+	case w.s.Node("n2") != nil:
+		t.Error("the lost server n2 is still a node, want it removed")
+	case w.s.Node("a1") == nil:
+		t.Error("the agent a1 was removed, want it kept")
+	case !slices.Equal(w.s.Servers(), []Server{{"n1", "disk"}}):
+		t.Errorf(`Servers() = %v, want only n1 with the ID "disk"`, w.s.Servers())
 	}
 	if !w.s.WasServer("n2") || !w.s.WasServer("n3") || w.s.WasServer("a1") || w.s.WasServer("n1") {
-		t.Errorf("lost servers: %+v", w.s.former)
+		t.Errorf("the former clusters are %+v, want WasServer for n2 and n3 but not for a1 or n1", w.s.former)
 	}
 	w.apply(Command{Servers: &Servers{List: []Server{{"n1", "disk"}, {"n2", "new"}}}})
 	if w.s.WasServer("n2") || !w.s.WasServer("n3") {

@@ -56,8 +56,12 @@ func checkSalvage(t *scenario, s *State) {
 			if c.Spec.Restart == sup.Temporary || c.Why == WhyTerminate {
 				continue
 			}
-			if kept, p := f.state.Checkpoint(c.Key); p != nil || !c.IsSupervisor() && !reflect.DeepEqual(kept, c.Kept) {
-				t.Fatalf("salvage lost %s or its checkpoint: %v, losses %q", c.Key, p, losses)
+			switch kept, p := f.state.Checkpoint(c.Key); {
+			case p != nil:
+				t.Fatalf("Checkpoint(%s) failed after the salvage: %v; the losses are %q", c.Key, p, losses)
+			case !c.IsSupervisor() && !reflect.DeepEqual(kept, c.Kept):
+				t.Fatalf("Checkpoint(%s) = %+v after the salvage, want %+v; the losses are %q",
+					c.Key, kept, c.Kept, losses)
 			}
 		}
 	}

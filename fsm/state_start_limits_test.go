@@ -250,8 +250,11 @@ func TestUpgradeRefusesToChangeAStoredEnv(t *testing.T) {
 		w.ask(Command{PutSecret: &PutSecret{Name: "db", Value: []byte("p")}})
 		applyJSON(w, webManifest(`, "secrets": {"PW": "db"}, "env": {"URL": "`+c.value+`"}`))
 		p := w.s.Upgradable(&Upgrade{Version: format.Version, ExpandSecrets: c.accepted})
-		if (p != nil) != c.refused || c.refused && !strings.Contains(p.Detail, "URL of shop/web") {
-			t.Errorf("%+v: got %v", c, p)
+		switch {
+		case (p != nil) != c.refused:
+			t.Errorf("Upgradable with %+v = %v, want refused = %t", c, p, c.refused)
+		case c.refused && !strings.Contains(p.Detail, "URL of shop/web"):
+			t.Errorf(`Upgradable with %+v = %v, want it to name "URL of shop/web"`, c, p)
 		}
 	}
 }

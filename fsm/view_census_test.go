@@ -28,8 +28,11 @@ func TestCensusAgreesWithViews(t *testing.T) {
 	for status, n := range s.Census().Children {
 		got[string(status)] = n
 	}
-	if diff := cmp.Diff(want, got); diff != "" || len(want) == 0 {
-		t.Error(diff)
+	switch diff := cmp.Diff(want, got); {
+	case diff != "":
+		t.Errorf("the census differs from the views (-views +census):\n%s", diff)
+	case len(want) == 0:
+		t.Error("the views list no children, want some to compare")
 	}
 }
 
@@ -43,6 +46,7 @@ func TestCensusCountsMovingChildren(t *testing.T) {
 	c := w.s.Child(key("pool", "w1"))
 	w.apply(Command{Move: &Move{Key: c.Key, Inc: c.Inc}})
 	if got := w.s.Census(); got.Moving != 1 || got.ToMove != 2 {
-		t.Errorf("%+v", got)
+		t.Errorf("the census counts %d children as moving and %d as still to move, want 1 and 2",
+			got.Moving, got.ToMove)
 	}
 }

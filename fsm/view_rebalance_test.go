@@ -50,8 +50,19 @@ func TestRebalancePlanTerminates(t *testing.T) {
 		}
 		for _, m := range plan {
 			c := g.s.Child(m.Key())
-			if c == nil || c.Phase != Running || c.Node != m.From || c.Inc != m.Incarnation || m.To == m.From || g.s.Ineligible(c, g.s.Node(m.To)) != "" {
-				rt.Fatalf("%+v is not a valid move for %+v", m, c)
+			if c == nil || c.Phase != Running {
+				rt.Fatalf("the plan has the move %+v of %+v, want only running children moved", m, c)
+			}
+			if c.Node != m.From || c.Inc != m.Incarnation {
+				rt.Fatalf("the plan has the move %+v, want it to name the node %s and the incarnation %v",
+					m, c.Node, c.Inc)
+			}
+			if m.To == m.From {
+				rt.Fatalf("the plan has the move %+v, want a move to another node", m)
+			}
+			if g.s.Ineligible(c, g.s.Node(m.To)) != "" {
+				rt.Fatalf("the plan has the move %+v, but the target is ineligible: %s",
+					m, g.s.Ineligible(c, g.s.Node(m.To)))
 			}
 			sel := g.s.Selector(c)
 			if sel.Pinned() || c.Spec.Restart == sup.Temporary {

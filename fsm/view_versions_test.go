@@ -29,7 +29,7 @@ func (p *player) scale(set sup.Key, count int) {
 	p.t.Helper()
 	apply, refusal := resolveScale(p.s, &Scale{Set: set, Count: count})
 	if refusal != nil {
-		p.t.Fatal(refusal)
+		p.t.Fatalf("scaling %s to %d was refused: %v", set, count, refusal)
 	}
 	p.ask(Command{ApplyManifest: apply})
 	p.run("finish")

@@ -26,7 +26,7 @@ func TestWallClockStepAffectsOnlyDisplayedTimes(t *testing.T) {
 				}
 			}
 			if diff := cmp.Diff(shown(steady), shown(stepped)); diff != "" {
-				t.Error(diff)
+				t.Errorf("a step of the wall clock changed the views (-steady +stepped):\n%s", diff)
 			}
 			if err := stepped.Check(); err != nil {
 				t.Error(err)
