@@ -23,8 +23,11 @@ func TestChildWithoutIDIsNotCalledATemplate(t *testing.T) {
 
 func TestWarningAboutPortAdvisesBraces(t *testing.T) {
 	s, errs := specOfChild(t, `{"id": "web", "command": "/bin/web", "port": 8080, "args": ["--port=$PORT"]}`).Prepared()
-	if warnings := s.Warnings(); errs != nil || len(warnings) != 1 || !strings.Contains(warnings[0], "write ${PORT}") {
-		t.Errorf("got %q and %v", warnings, errs)
+	switch warnings := s.Warnings(); {
+	case errs != nil:
+		t.Errorf("Prepared() returned the errors %v, want none", errs)
+	case len(warnings) != 1 || !strings.Contains(warnings[0], "write ${PORT}"):
+		t.Errorf(`Warnings() = %q, want one that says "write ${PORT}"`, warnings)
 	}
 }
 

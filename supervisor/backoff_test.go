@@ -81,15 +81,18 @@ func TestS20MissingFieldsHaveDefaults(t *testing.T) {
 			t.Errorf("%s: %s, %v; want %s", text, got, err, want)
 		}
 		if wrong := c.Validate(); wrong != nil {
-			t.Errorf("%s: %v", text, wrong)
+			t.Errorf("Validate() with the backoff %s = %v, want no errors", text, wrong)
 		}
 	}
 	inGo := ChildSpec{ID: "w", Behavior: "x", Backoff: &Backoff{Initial: 1e9}}.WithDefaults()
-	if *inGo.Backoff != (Backoff{Initial: 1e9, Max: 30e9, Factor: 2, ResetAfter: 60e9}) {
-		t.Errorf("%+v", inGo.Backoff)
+	defaulted := Backoff{Initial: 1e9, Max: 30e9, Factor: 2, ResetAfter: 60e9}
+	if *inGo.Backoff != defaulted {
+		t.Errorf("WithDefaults() of a backoff with only Initial = %+v, want %+v", *inGo.Backoff, defaulted)
 	}
-	if inGo := (ChildSpec{ID: "w", Behavior: "x", Backoff: &Backoff{}}.WithDefaults()); *inGo.Backoff != (Backoff{Initial: 1e8, Max: 30e9, Factor: 2, ResetAfter: 60e9}) {
-		t.Errorf("%+v", inGo.Backoff)
+	inGo = ChildSpec{ID: "w", Behavior: "x", Backoff: &Backoff{}}.WithDefaults()
+	defaulted.Initial = 1e8
+	if *inGo.Backoff != defaulted {
+		t.Errorf("WithDefaults() of an empty backoff = %+v, want %+v", *inGo.Backoff, defaulted)
 	}
 	for _, wrong := range []Backoff{{Initial: MaxBackoff + 1, Max: MaxBackoff}, {ResetAfter: -5}} { // as Go can write it
 		c := ChildSpec{ID: "w", Behavior: "x", Backoff: &wrong}.WithDefaults()

@@ -25,7 +25,8 @@ func TestBackupPoliciesAreValidated(t *testing.T) {
 			t.Fatal(err)
 		}
 		if p := InvalidSpec(s.Validate()); (p == nil) != (want == "") || p != nil && !strings.Contains(p.Detail, want) {
-			t.Errorf("%s: got %v", policies, p)
+			t.Errorf("validating the backups %s: got %v, want a problem that contains %q (none if empty)",
+				policies, p, want)
 		}
 		if changes := (Spec{}).Changes(s); len(changes) != 1 || changes[0].Action != ChangeSet {
 			t.Errorf("%s: the changes are %+v", policies, changes)

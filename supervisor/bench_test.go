@@ -20,7 +20,7 @@ func BenchmarkLargeManifest(b *testing.B) {
 	}
 	s, wrong := manifest.Prepared()
 	if wrong != nil {
-		b.Fatal(wrong)
+		b.Fatalf("the manifest is invalid: %v", wrong)
 	}
 	next := s.Clone()
 	run := func(name string, work func()) {

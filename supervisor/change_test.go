@@ -70,7 +70,7 @@ func TestChangesOfTemplateConcernEveryChild(t *testing.T) {
 func TestCreationStartsAll(t *testing.T) {
 	s := parse(t, `{"children": [{"id": "b", "behavior": "x"}, {"id": "a", "behavior": "x"}]}`)
 	if got := shown(s.Creation()); got != "create; start b; start a" {
-		t.Error(got)
+		t.Errorf(`Creation() = %q, want "create; start b; start a"`, got)
 	}
 }
 

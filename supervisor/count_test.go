@@ -27,13 +27,14 @@ func TestCount(t *testing.T) {
 		s, wrong := parse(t, fmt.Sprintf(`{"name": "pool", "children": [{"id": "a", "behavior": "x", "count": %d}, {"id": "b", "behavior": "x"},
 			{"id": "s", "count": 2, "supervisor": {"children": [{"id": "c", "behavior": "x", "count": 2}]}}]}`, n)).Prepared()
 		if len(wrong) > 0 {
-			t.Fatal(wrong)
+			t.Fatalf("the manifest with count %d is invalid: %v", n, wrong)
 		}
 		return s
 	}
 	for n, want := range map[int]string{0: "[b", 1: "[a.1 b", 3: "[a.1 a.2 a.3 b"} {
-		if got := fmt.Sprint(ids(manifest(n))); got != want+" s.1 [c.1 c.2] s.2 [c.1 c.2]]" {
-			t.Errorf("%d: %s", n, got)
+		want += " s.1 [c.1 c.2] s.2 [c.1 c.2]]"
+		if got := fmt.Sprint(ids(manifest(n))); got != want {
+			t.Errorf("count %d expands to the children %s, want %s", n, got, want)
 		}
 	}
 	for _, c := range []struct {
@@ -83,8 +84,11 @@ func TestCountsAreBounded(t *testing.T) {
 		if len(wrong) > 0 {
 			got = wrong[0].Location + ": " + wrong[0].Message
 		}
-		if len(wrong) > 1 || want == "" && got != "" || !strings.HasPrefix(got, want) {
-			t.Errorf("%.120s: %v, want %q", manifest, wrong, want)
+		switch {
+		case len(wrong) > 1:
+			t.Errorf("preparing %.120s: got the errors %v, want at most one", manifest, wrong)
+		case want == "" && got != "" || !strings.HasPrefix(got, want):
+			t.Errorf("preparing %.120s: got the error %q, want %q", manifest, got, want)
 		}
 	}
 	n := 2
@@ -103,6 +107,6 @@ func TestStopOrderIsSetting(t *testing.T) {
 		}
 	}
 	if want := `[{"action":"set","fields":["stop_order"],"from":"reverse","to":"together"}]`; fmt.Sprint(got) != want {
-		t.Errorf("%s", got)
+		t.Errorf("changing stop_order made the changes %s, want %s", got, want)
 	}
 }

@@ -12,8 +12,11 @@ func TestSelectorsAreRegisteredOnce(t *testing.T) {
 	s := NewSelectors()
 	s.Register("b", pick)
 	s.Register("a", pick)
-	if f, ok := s.Get("a"); !ok || f == nil || !slices.Equal(s.Names(), []string{"a", "b"}) {
-		t.Errorf("%v", s.Names())
+	switch f, ok := s.Get("a"); {
+	case !ok || f == nil:
+		t.Error(`Get("a") found no selector, want the registered one`)
+	case !slices.Equal(s.Names(), []string{"a", "b"}):
+		t.Errorf("Names() = %v, want [a b]", s.Names())
 	}
 	var none *Selectors
 	if _, ok := none.Get("a"); ok || none.Names() != nil {
@@ -27,7 +30,7 @@ func TestSelectorsAreRegisteredOnce(t *testing.T) {
 		func() {
 			defer func() {
 				if v, _ := recover().(string); !strings.Contains(v, name) {
-					t.Errorf("%s: %v", name, v)
+					t.Errorf("Register panicked with %q, want a panic that contains %q", v, name)
 				}
 			}()
 			register()

@@ -9,7 +9,7 @@ func TestNormalExitCausesNoWarning(t *testing.T) {
 	for _, restart := range []Restart{Permanent, "", Transient} {
 		s := Spec{Children: []ChildSpec{{ID: "job", Behavior: ExecBehavior, Restart: restart, Args: Args(ExecArgs{Command: "/x", NormalExit: []int{0, 3}})}}}
 		if got := s.Warnings(); len(got) > 0 {
-			t.Errorf("%q: %q", restart, got)
+			t.Errorf("Warnings() with restart %q = %q, want none", restart, got)
 		}
 	}
 }

@@ -91,7 +91,7 @@ func TestSubSupervisorRefusesWorkerFields(t *testing.T) {
 		}
 		c := ChildSpec{ID: "sub", Supervisor: &Spec{}}
 		if errs := c.Validate(); len(errs) > 0 {
-			t.Fatal(errs)
+			t.Fatalf("Validate() of a plain sub-supervisor = %v, want no errors", errs)
 		}
 		fill.All(reflect.ValueOf(&c).Elem().FieldByIndex(f.Index).Addr().Interface(), "1")
 		if len(c.Validate()) == 0 {

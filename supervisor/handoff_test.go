@@ -34,8 +34,11 @@ func TestHandoffToAnotherServiceWarns(t *testing.T) {
 		child := commandSpec(c.words...)
 		nested := Spec{Children: []ChildSpec{{ID: "sub", Supervisor: &Spec{Children: []ChildSpec{child}}}}}
 		for _, got := range [][]string{child.Warnings(), nested.Warnings(), Spec{ChildTemplate: &child}.Warnings()} {
-			if c.program == "" && len(got) > 0 || c.program != "" && (len(got) != 1 || !strings.HasPrefix(got[0], c.program+" in ")) {
-				t.Errorf("%q: got warnings %q, want one about %q", c.words, got, c.program)
+			switch {
+			case c.program == "" && len(got) > 0:
+				t.Errorf("Warnings() for %q = %q, want none", c.words, got)
+			case c.program != "" && (len(got) != 1 || !strings.HasPrefix(got[0], c.program+" in ")):
+				t.Errorf("Warnings() for %q = %q, want one about %q", c.words, got, c.program)
 			}
 		}
 	}

@@ -49,8 +49,12 @@ func FuzzImage(f *testing.F) {
 		if repository == "" || len(text) > maxImage/2 {
 			return
 		}
-		if r, g, _ := Image(repository + ":" + tag).Split(); r != repository || g != tag || Image(text).Pinned() != (digest != "") {
-			t.Errorf("%q is %s:%s@%s, which parses as %s:%s", text, repository, tag, digest, r, g)
+		switch r, g, _ := Image(repository + ":" + tag).Split(); {
+		case r != repository || g != tag:
+			t.Errorf("%q splits into %s:%s, which splits into %s:%s, want the same parts", text, repository, tag, r, g)
+		case Image(text).Pinned() != (digest != ""):
+			t.Errorf("Image(%q).Pinned() = %t with the digest %q, want %t",
+				text, Image(text).Pinned(), digest, digest != "")
 		}
 	})
 }
@@ -96,8 +100,11 @@ func TestContainerFieldsAreValidated(t *testing.T) {
 		`"image": "web", "group": "0"`:                                    "requires user",
 	} {
 		_, errs := prepareContainers(t, `{"id": "web", `+fields+`}`)
-		if want == "" && len(errs) > 0 || want != "" && (len(errs) != 1 || !strings.Contains(errs[0].Message, want)) {
-			t.Errorf("%s: got %v, want %q", fields, errs, want)
+		switch {
+		case want == "" && len(errs) > 0:
+			t.Errorf("preparing %s: got the errors %v, want none", fields, errs)
+		case want != "" && (len(errs) != 1 || !strings.Contains(errs[0].Message, want)):
+			t.Errorf("preparing %s: got the errors %v, want one that contains %q", fields, errs, want)
 		}
 	}
 }
@@ -108,7 +115,7 @@ func TestWithImagesReachesEverySpec(t *testing.T) {
 		{"id": "e", "supervisor": {"strategy": "simple_one_for_one", "child_template": {"image": "web"}}},
 		{"id": "f", "image": "`+imageDigest+`"}`)
 	if len(errs) > 0 {
-		t.Fatal(errs)
+		t.Fatalf("the manifest is invalid: %v", errs)
 	}
 	pinned := Image("web@" + imageDigest)
 	next := s.WithImages(map[Image]Image{"web": pinned})
@@ -129,7 +136,11 @@ func TestWithImagesReachesEverySpec(t *testing.T) {
 func TestContainerPortReplacesPort(t *testing.T) {
 	s, _ := prepareContainers(t, `{"id": "a", "image": "web", "count": 2, "port": 8000, "container_port": 80, "args": ["${PORT}"]}`)
 	a, _ := ParseExecArgs(s.Children[1].SpawnArgs())
-	if a.Env["PORT"] != "80" || a.Args[0] != "80" || a.Env["SUPNODE_HOST_PORT"] != "8001" {
-		t.Errorf("got %+v", a)
+	switch {
+	case a.Env["PORT"] != "80" || a.Args[0] != "80":
+		t.Errorf("PORT is %q and the argument ${PORT} is %q, want the container port 80 in both",
+			a.Env["PORT"], a.Args[0])
+	case a.Env["SUPNODE_HOST_PORT"] != "8001":
+		t.Errorf("SUPNODE_HOST_PORT = %q for the second replica, want 8001", a.Env["SUPNODE_HOST_PORT"])
 	}
 }

@@ -35,8 +35,13 @@ func TestNetworkValidation(t *testing.T) {
 		{`{` + plainAPI + `,"port":80,"ready":{"http":"/a b"}}`, "children[0].ready.http"},
 	} {
 		_, wrong, err := publishingSpec(c.children)
-		if err != nil || c.want == "" && wrong != nil || c.want != "" && (len(wrong) != 1 || wrong[0].Location != c.want) {
-			t.Errorf("%s: got %v, %v; want an error at %q", c.children, wrong, err, c.want)
+		switch {
+		case err != nil:
+			t.Errorf("parsing %s: %v", c.children, err)
+		case c.want == "" && wrong != nil:
+			t.Errorf("preparing %s: got the errors %v, want none", c.children, wrong)
+		case c.want != "" && (len(wrong) != 1 || wrong[0].Location != c.want):
+			t.Errorf("preparing %s: got the errors %v, want one at %q", c.children, wrong, c.want)
 		}
 	}
 }
@@ -45,15 +50,20 @@ func onlyChild(t *testing.T, fields string) ChildSpec {
 	t.Helper()
 	s, wrong, err := publishingSpec(`{` + fields + `}`)
 	if err != nil || wrong != nil {
-		t.Fatal(fields, wrong, err)
+		t.Fatalf("the child with %s is invalid: %v, %v", fields, wrong, err)
 	}
 	return s.Children[0]
 }
 
 func TestPrivateContainerGetsItsContainerPort(t *testing.T) {
 	c := onlyChild(t, privateDB+`,"container_port":5432,"publish":80,"args":["-p${PORT}"]`)
-	if a, _ := c.spawned(); c.AssignsPort() || len(a.Env) != 1 || a.Env["PORT"] != "5432" || a.Args[0] != "-p5432" {
-		t.Errorf("got %+v", a)
+	switch a, _ := c.spawned(); {
+	case c.AssignsPort():
+		t.Error("AssignsPort() = true for a private container with container_port, want false")
+	case len(a.Env) != 1 || a.Env["PORT"] != "5432":
+		t.Errorf("the environment is %v, want only PORT=5432", a.Env)
+	case a.Args[0] != "-p5432":
+		t.Errorf("the argument -p${PORT} became %q, want -p5432", a.Args[0])
 	}
 }
 

@@ -12,7 +12,8 @@ func TestRestartWithoutALeaseIsNoSuccess(t *testing.T) {
 	}{{"up", 1e9, true, false}, {"up", 0, false, false}, {"down", 0, true, true}} {
 		finished, err := NodeInfo{Status: c.status, LeaseExpiresIn: &c.lease, Restart: done}.RestartFinished(started)
 		if finished != c.finished || (err != nil) != c.fails {
-			t.Errorf("%+v: %t, %v", c, finished, err)
+			t.Errorf("RestartFinished with the status %s and the lease %v = %t, %v; want %t and failed = %t",
+				c.status, c.lease, finished, err, c.finished, c.fails)
 		}
 	}
 }

@@ -5,7 +5,7 @@ import "testing"
 func TestOneOffIsOnlyForAddedTemporaryCommands(t *testing.T) {
 	valid := ChildSpec{ID: "run", Behavior: ExecBehavior, Args: Args(ExecArgs{Command: "/once"}), Restart: Temporary, OneOff: true}
 	if wrong := valid.Validate(); wrong != nil {
-		t.Fatal(wrong)
+		t.Fatalf("Validate() of a temporary one-off command = %v, want no errors", wrong)
 	}
 	permanent, listening := valid, valid
 	permanent.Restart, listening.Port = Permanent, 80

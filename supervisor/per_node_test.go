@@ -25,7 +25,7 @@ func TestPerNodeValidation(t *testing.T) {
 	} {
 		var s Spec
 		if err := json.Unmarshal([]byte("{"+manifest+"}"), &s); err != nil {
-			t.Fatal(manifest, err)
+			t.Fatalf("parsing {%s}: %v", manifest, err)
 		}
 		_, errs := s.Prepared()
 		var got []string

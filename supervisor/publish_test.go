@@ -21,8 +21,11 @@ const webFields = `"id":"web","command":"/bin/web","port":8000,"count":2`
 func TestPublishForms(t *testing.T) {
 	for _, form := range []string{`80`, `"80"`, `"127.0.0.1:80"`, `{"listen":80}`, `[80]`, `[{"listen":"127.0.0.1:080","nodes":[]}]`} {
 		s, wrong, err := publishingSpec(`{` + webFields + `,"publish":` + form + `}`)
-		if err != nil || wrong != nil || !reflect.DeepEqual(s.Children[1].Publish, Publish{{Listen: "127.0.0.1:80"}}) {
-			t.Errorf("%s: got %+v, %v, %v", form, s.Children, wrong, err)
+		switch {
+		case err != nil || wrong != nil:
+			t.Errorf("publish %s is invalid: %v, %v", form, wrong, err)
+		case !reflect.DeepEqual(s.Children[1].Publish, Publish{{Listen: "127.0.0.1:80"}}):
+			t.Errorf("publish %s became %+v, want only the address 127.0.0.1:80", form, s.Children[1].Publish)
 		}
 	}
 	for _, form := range []string{`true`, `1.5`, `{"listen":80,"node":"n1"}`, `[[80]]`} {
@@ -51,8 +54,13 @@ func TestPublishValidation(t *testing.T) {
 		`{"id":"a.1","command":"/a","port":1,"publish":80},{"id":"a.3","command":"/a","port":3,"publish":80}`: "",
 	} {
 		_, wrong, err := publishingSpec(children)
-		if err != nil || want == "" && wrong != nil || want != "" && (len(wrong) != 1 || wrong[0].Location != want) {
-			t.Errorf("%s: got %v, %v; want an error at %q", children, wrong, err, want)
+		switch {
+		case err != nil:
+			t.Errorf("parsing %s: %v", children, err)
+		case want == "" && wrong != nil:
+			t.Errorf("preparing %s: got the errors %v, want none", children, wrong)
+		case want != "" && (len(wrong) != 1 || wrong[0].Location != want):
+			t.Errorf("preparing %s: got the errors %v, want one at %q", children, wrong, want)
 		}
 	}
 }
@@ -62,7 +70,7 @@ func TestPublishAndLabelsChangeWithoutRestart(t *testing.T) {
 	to, _, _ := publishingSpec(`{` + webFields + `,"publish":80,"labels":{"team":"shop"}}`)
 	changes := from.Diff(to)
 	if len(changes) != 2 || changes[0].Action != ChangeSet || changes[1].Action != ChangeSet || changes[0].Child != "web" {
-		t.Errorf("got %+v, want publish and labels set once for web", changes)
+		t.Errorf("adding publish and labels made the changes %+v, want each set once for web", changes)
 	}
 }
 

@@ -11,7 +11,7 @@ func prepare(t *testing.T, children string) Spec {
 	t.Helper()
 	s, wrong := parse(t, `{"children": [`+children+`]}`).Prepared()
 	if wrong != nil {
-		t.Fatal(wrong)
+		t.Fatalf("the children %s are invalid: %v", children, wrong)
 	}
 	return s
 }
@@ -34,7 +34,7 @@ func TestSpellingCausesNoRestart(t *testing.T) {
 			return prepare(t, child+`, {"id": "s", "supervisor": {"children": [`+child+`]}}`)
 		}
 		if changes := tree(old).Diff(tree(next)); len(changes) > 0 {
-			t.Errorf("%s: %+v", next, changes)
+			t.Errorf("respelling %s as %s made the changes %+v, want none", old, next, changes)
 		}
 	}
 }
@@ -102,7 +102,7 @@ func FuzzCollapsed(f *testing.F) {
 			return
 		}
 		if prepared, wrong = prepared.Prepared(); wrong != nil {
-			t.Fatal(wrong)
+			t.Fatalf("preparing a prepared manifest returned the errors %v, want none", wrong)
 		}
 		collapsed, err := prepared.Collapsed()
 		if got, want := inJSON(collapsed), inJSON(s.WithDefaults()); err != nil || string(got) != string(want) {

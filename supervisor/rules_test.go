@@ -145,15 +145,27 @@ func TestChoose(t *testing.T) { // S29
 	} {
 		got, ok := Choose(c.sel, c.from, c.home, c.cursor, c.draw)
 		if got != c.want || ok != (c.want != "") {
-			t.Errorf("%s: %q, %t", c.name, got, ok)
+			t.Errorf("%s: Choose() = %q, %t; want %q, %t", c.name, got, ok, c.want, c.want != "")
 		}
 	}
 	fallback := Selector{Kind: SelectNode, Node: "n1", Fallback: SelectRoundRobin}
-	if !RoundRobin.MovesCursor("n1") || LeastLoaded.MovesCursor("n1") || fallback.MovesCursor("n1") || !fallback.MovesCursor("n2") {
-		t.Error("the wrong selectors move the cursor")
+	switch {
+	case !RoundRobin.MovesCursor("n1"):
+		t.Error("RoundRobin.MovesCursor(n1) = false, want true")
+	case LeastLoaded.MovesCursor("n1"):
+		t.Error("LeastLoaded.MovesCursor(n1) = true, want false")
+	case fallback.MovesCursor("n1"):
+		t.Error("MovesCursor = true for a selector that chose its own node, want false")
+	case !fallback.MovesCursor("n2"):
+		t.Error("MovesCursor = false for a selector that fell back to round robin, want true")
 	}
-	if !OnNode("n1").Pinned() || fallback.Pinned() || LocalFirst.Pinned() {
-		t.Error("the wrong selectors pin")
+	switch {
+	case !OnNode("n1").Pinned():
+		t.Error("OnNode(n1).Pinned() = false, want true")
+	case fallback.Pinned():
+		t.Error("Pinned() = true for a node selector with a fallback, want false")
+	case LocalFirst.Pinned():
+		t.Error("LocalFirst.Pinned() = true, want false")
 	}
 }
 

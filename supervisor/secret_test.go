@@ -31,8 +31,11 @@ func TestValidateSecrets(t *testing.T) {
 		`"secrets": {"A": "db"}, "env": {"A": "1"}`:    "secrets.A: A is also set in env",
 		`"secrets": {"A": "postgres://me:hunter2@db"}`: "secrets.A: invalid secret name",
 	} {
-		if got := firstError(t, fields); !strings.HasPrefix(got, want) || want == "" && got != "" || strings.Contains(got, "hunter2") {
-			t.Errorf("%s: got %q, want %q", fields, got, want)
+		switch got := firstError(t, fields); {
+		case !strings.HasPrefix(got, want) || want == "" && got != "":
+			t.Errorf("validating %s: got the error %q, want %q", fields, got, want)
+		case strings.Contains(got, "hunter2"):
+			t.Errorf("validating %s: got the error %q, want it not to reveal the password", fields, got)
 		}
 	}
 }
@@ -53,7 +56,7 @@ func TestValidateFiles(t *testing.T) {
 		`"files": {"a": {"content": "` + strings.Repeat("x", MaxFileContent+1) + `"}}`: "files: the contents add up to 16385 bytes",
 	} {
 		if got := firstError(t, fields); !strings.HasPrefix(got, want) || want == "" && got != "" {
-			t.Errorf("%.80s: got %q, want %q", fields, got, want)
+			t.Errorf("validating %.80s: got the error %q, want %q", fields, got, want)
 		}
 	}
 }
@@ -66,7 +69,10 @@ func TestSecretNamesIncludeFilesAndEmptySets(t *testing.T) {
 		{"id": "b", "behavior": "go", "args": [{"files": {"k": {"secret": "data"}}}]},
 		{"id": "c", "count": 0, "supervisor": {"children": [{"id": "d", "command": "true", "files": {"k": {"secret": "three"}}}]}}]}`), &s)
 	s, wrong := s.Prepared()
-	if got := strings.Join(s.SecretNames(), " "); err != nil || wrong != nil || got != "four one three two" {
-		t.Errorf("got %q, %v, %v", got, err, wrong)
+	switch got := strings.Join(s.SecretNames(), " "); {
+	case err != nil || wrong != nil:
+		t.Errorf("the manifest is invalid: %v, %v", err, wrong)
+	case got != "four one three two":
+		t.Errorf(`SecretNames() = %q, want "four one three two"`, got)
 	}
 }

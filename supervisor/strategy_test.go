@@ -17,6 +17,7 @@ func TestReach(t *testing.T) { // S7–S9, S34
 		}
 	}
 	if OneForOne.InOrder() || SimpleOneForOne.InOrder() || !OneForAll.InOrder() || !RestForOne.InOrder() { // S10
-		t.Error("children of the wrong strategies start in order")
+		t.Errorf("InOrder() of OneForOne, SimpleOneForOne, OneForAll, RestForOne = %t, %t, %t, %t; want only the last two",
+			OneForOne.InOrder(), SimpleOneForOne.InOrder(), OneForAll.InOrder(), RestForOne.InOrder())
 	}
 }

@@ -9,8 +9,13 @@ import (
 
 func TestNamesOfSubSupervisors(t *testing.T) {
 	n := Name("pool").Sub("db").Sub("deep.1")
-	if n != "pool/db/deep.1" || n.Depth() != 3 || n.Valid() {
-		t.Errorf("%q, depth %d, valid for a user=%t", n, n.Depth(), n.Valid())
+	switch {
+	case n != "pool/db/deep.1":
+		t.Errorf(`Sub built the name %q, want "pool/db/deep.1"`, n)
+	case n.Depth() != 3:
+		t.Errorf("Depth() of %q = %d, want 3", n, n.Depth())
+	case n.Valid():
+		t.Errorf("Valid() of %q = true, want false because users cannot choose such a name", n)
 	}
 	if k, ok := n.Parent(); !ok || k != (Key{Supervisor: "pool/db", Child: "deep.1"}) {
 		t.Errorf("the parent of %q is %v, %t", n, k, ok)
@@ -35,8 +40,11 @@ func tree(levels int) Spec {
 
 func TestTreesAreBounded(t *testing.T) {
 	s := tree(MaxDepth).WithDefaults()
-	if errors := s.Validate(); len(errors) != 0 || s.Levels() != MaxDepth || s.Supervisors() != MaxDepth {
-		t.Errorf("%d levels, %d supervisors, %v", s.Levels(), s.Supervisors(), errors)
+	switch errors := s.Validate(); {
+	case len(errors) != 0:
+		t.Errorf("Validate() of the deepest allowed tree = %v, want no errors", errors)
+	case s.Levels() != MaxDepth || s.Supervisors() != MaxDepth:
+		t.Errorf("the tree has %d levels and %d supervisors, want %d of each", s.Levels(), s.Supervisors(), MaxDepth)
 	}
 	wide := tree(MaxDepth).WithDefaults() // siblings do not add depth
 	for i := range 2 * MaxDepth {
@@ -45,11 +53,11 @@ func TestTreesAreBounded(t *testing.T) {
 		wide.Children = append(wide.Children, c)
 	}
 	if errors := wide.Validate(); len(errors) != 0 {
-		t.Errorf("%v", errors)
+		t.Errorf("Validate() of a wide tree = %v, want no errors", errors)
 	}
 	errors := tree(MaxDepth + 1).WithDefaults().Validate()
 	if len(errors) != 1 || !strings.HasSuffix(errors[0].Location, ".supervisor") || !strings.Contains(errors[0].Message, "16 levels") {
-		t.Errorf("%v", errors)
+		t.Errorf(`Validate() of a tree that is too deep = %v, want one error about "16 levels" at a supervisor`, errors)
 	}
 }
 
@@ -78,7 +86,7 @@ func TestSubSupervisorRejectsWorkerFields(t *testing.T) {
 	}
 	errors := parse(t, `{"children": [{"id": "db", "supervisor": {"name": "db", "children": []}}]}`).WithDefaults().Validate()
 	if len(errors) != 1 || errors[0].Location != "children[0].supervisor.name" || !strings.Contains(errors[0].Message, "SUP/ID") {
-		t.Errorf("a name of its own: %v", errors)
+		t.Errorf("Validate() of a named sub-supervisor = %v, want one error about SUP/ID at its name", errors)
 	}
 }
 
@@ -86,18 +94,28 @@ func TestSubSupervisorRejectsWorkerFields(t *testing.T) {
 func TestDefaultsInTree(t *testing.T) {
 	s := Spec{Selector: RoundRobin, Children: []ChildSpec{{ID: "db", Supervisor: &Spec{Children: []ChildSpec{{ID: "d1", Behavior: "x"}}}}}}
 	c := s.WithDefaults().Children[0]
-	if c.Restart != Permanent || c.ShutdownTimeout != nil || c.InitTimeout != nil || c.Selector != nil {
-		t.Errorf("the child: %+v", c)
+	switch {
+	case c.Restart != Permanent:
+		t.Errorf("the child of a sub-supervisor has restart %q by default, want %q", c.Restart, Permanent)
+	case c.ShutdownTimeout != nil || c.InitTimeout != nil || c.Selector != nil:
+		t.Errorf("the child of a sub-supervisor is %+v with defaults, want no timeouts and no selector", c)
 	}
 	sub := c.Supervisor
-	if sub.Strategy != OneForOne || sub.Selector != nil || *sub.Intensity != DefaultIntensity || sub.Children[0].Restart != Permanent {
-		t.Errorf("the supervisor: %+v", sub)
+	switch {
+	case sub.Strategy != OneForOne:
+		t.Errorf("the sub-supervisor has the strategy %q by default, want %q", sub.Strategy, OneForOne)
+	case sub.Selector != nil:
+		t.Errorf("the sub-supervisor has the selector %v by default, want none", sub.Selector)
+	case *sub.Intensity != DefaultIntensity:
+		t.Errorf("the sub-supervisor has the intensity %+v by default, want %+v", *sub.Intensity, DefaultIntensity)
+	case sub.Children[0].Restart != Permanent:
+		t.Errorf("the nested worker has restart %q by default, want %q", sub.Children[0].Restart, Permanent)
 	}
 	if s.Children[0].Supervisor.Strategy != "" {
 		t.Error("the manifest itself was changed")
 	}
 	if w := (Spec{Children: []ChildSpec{{ID: "db", Supervisor: &Spec{Children: []ChildSpec{{ID: "d1", Significant: true}}}}}}).Warnings(); len(w) != 1 ||
 		!strings.Contains(w[0], `"db/d1"`) {
-		t.Errorf("%q", w)
+		t.Errorf(`Warnings() for a nested significant child = %q, want one that names "db/d1"`, w)
 	}
 }

@@ -31,7 +31,7 @@ func TestReferenceManifest(t *testing.T) {
 		t.Errorf("errors: %v", errs)
 	}
 	if d := cmp.Diff(s.Children[0].WithDefaults().InitTimeout.Std().String(), "30s"); d != "" {
-		t.Error(d)
+		t.Errorf("the init_timeout of the first child differs (-got +want):\n%s", d)
 	}
 	short := parse(t, `{"children": [{"id": "w1", "behavior": "exec", "args": [{"command": "/bin/true"}]}]}`).WithDefaults()
 	out, err := json.Marshal(short)
@@ -41,7 +41,7 @@ func TestReferenceManifest(t *testing.T) {
 	want := `{"strategy":"one_for_one","selector":"local_first","restart_intensity":{"max_restarts":3,"within":"5s"},"auto_shutdown":"never",` +
 		`"children":[{"id":"w1","behavior":"exec","args":[{"command":"/bin/true"}],"restart":"permanent","shutdown_timeout":"5s","init_timeout":"30s"}]}`
 	if d := cmp.Diff(want, string(out)); d != "" {
-		t.Error(d)
+		t.Errorf("the JSON of the manifest with defaults differs (-want +got):\n%s", d)
 	}
 	if errs := short.Validate(); len(errs) > 0 {
 		t.Errorf("errors: %v", errs)
@@ -205,15 +205,21 @@ func TestInvalidManifests(t *testing.T) {
 	} {
 		errs := parse(t, c.manifest).WithDefaults().Validate()
 		if len(errs) != 1 || errs[0].Location != c.location || !strings.Contains(errs[0].Message, c.message) {
-			t.Errorf("%s: %+v, want one error at %s with %q", c.manifest, errs, c.location, c.message)
+			t.Errorf("validating %s: got %+v, want one error at %s that contains %q",
+				c.manifest, errs, c.location, c.message)
 		}
 	}
 	many := parse(t, `{"name": "a b", "strategy": "x", "children": [{"id": "w 1", "behavior": "x"}]}`).Validate()
 	if len(many) != 3 {
 		t.Errorf("errors: %v", many)
 	}
-	if p := InvalidSpec(many); p.Code != CodeInvalidSpec || len(p.Errors) != 3 || !strings.Contains(p.Detail, "2 more") {
-		t.Errorf("problem: %+v", p)
+	switch p := InvalidSpec(many); {
+	case p.Code != CodeInvalidSpec:
+		t.Errorf("InvalidSpec has the code %s, want %s", p.Code, CodeInvalidSpec)
+	case len(p.Errors) != 3:
+		t.Errorf("InvalidSpec lists the errors %v, want 3", p.Errors)
+	case !strings.Contains(p.Detail, "2 more"):
+		t.Errorf(`InvalidSpec has the detail %q, want it to contain "2 more"`, p.Detail)
 	}
 	if InvalidSpec(nil) != nil {
 		t.Error("an empty error list became a problem")
@@ -255,12 +261,13 @@ func TestNames(t *testing.T) {
 func TestExtraCommandArguments(t *testing.T) {
 	a, errs := ParseExecArgs([]json.RawMessage{[]byte(`{"command": "/x", "args": ["-q"]}`), []byte(`"a b"`), []byte(`3.50`)})
 	if diff := cmp.Diff([]string{"-q", "a b", "3.50"}, a.Args); diff != "" || errs != nil {
-		t.Error(diff, errs)
+		t.Errorf("ParseExecArgs with extra arguments returned the errors %v, want none; Args (-want +got):\n%s",
+			errs, diff)
 	}
 	for _, wrong := range []string{`null`, `true`, `{"command": "/y"}`, `["x"]`} {
 		_, errs := ParseExecArgs([]json.RawMessage{[]byte(`{"command": "/x"}`), []byte(wrong)})
 		if len(errs) != 1 || errs[0].Location != "args[1]" {
-			t.Errorf("%s: %+v", wrong, errs)
+			t.Errorf("ParseExecArgs with the extra argument %s returned %+v, want one error at args[1]", wrong, errs)
 		}
 	}
 }
@@ -269,7 +276,7 @@ func TestExecArgs(t *testing.T) {
 	a, errs := ParseExecArgs([]json.RawMessage{[]byte(`{"command": "/bin/sh", "args": ["-c", "x"], "env": {"A": "b"}, "dir": "/tmp"}`)})
 	want := ExecArgs{Command: "/bin/sh", Args: []string{"-c", "x"}, Env: map[string]string{"A": "b"}, Dir: "/tmp"}
 	if d := cmp.Diff(want, a); d != "" || len(errs) > 0 {
-		t.Error(d, errs)
+		t.Errorf("ParseExecArgs returned the errors %v, want none; result (-want +got):\n%s", errs, d)
 	}
 	for text, want := range map[string]ExecArgs{
 		`"env_file": "/a"`:                         {EnvFile: []string{"/a"}},
@@ -290,7 +297,7 @@ func TestExecArgs(t *testing.T) {
 		want.Command = "/x"
 		a, errs := ParseExecArgs([]json.RawMessage{[]byte(`{"command": "/x", ` + text + `}`)})
 		if d := cmp.Diff(want, a); d != "" || len(errs) > 0 {
-			t.Error(text, d, errs)
+			t.Errorf("ParseExecArgs with %s returned the errors %v, want none; result (-want +got):\n%s", text, errs, d)
 		}
 	}
 }
@@ -322,31 +329,39 @@ func TestTypedErrors(t *testing.T) {
 			t.Errorf("%s reads %q", c.problem.Code, got)
 		}
 	}
-	if restarts.MaxRestarts != 3 || restarts.Within != 5e9 || nodes.Child != "c" {
-		t.Error("fields are lost")
+	switch {
+	case restarts.MaxRestarts != 3 || restarts.Within != 5e9:
+		t.Errorf("the typed error allows %d restarts within %v, want 3 within 5s",
+			restarts.MaxRestarts, restarts.Within)
+	case nodes.Child != "c":
+		t.Errorf(`the typed error names the child %q, want "c"`, nodes.Child)
 	}
 }
 
 func TestNodeFailureAlwaysNamesItsChildren(t *testing.T) { // S44
 	b, err := json.Marshal(Event{ID: 1, Type: EventNodeFailureDetected, Node: "n1"})
 	if err != nil || !strings.Contains(string(b), `"affected_children":[]`) || !strings.Contains(string(b), `"node":"n1"`) {
-		t.Errorf("%s %v", b, err)
+		t.Errorf("Marshal of a node failure = %s, %v; want the node n1 and an empty affected_children", b, err)
 	}
 	b, err = json.Marshal([]Event{{ID: 1, Type: EventNodeFailureDetected, AffectedChildren: []Key{{"s", "c"}}}, {ID: 2, Type: EventNodeJoined}})
 	if err != nil || !strings.Contains(string(b), `"affected_children":[{"supervisor":"s","child":"c"}]`) || strings.Count(string(b), "affected") != 1 {
-		t.Errorf("%s %v", b, err)
+		t.Errorf("Marshal of a failure and a join = %s, %v; want affected_children with s/c in the failure only",
+			b, err)
 	}
 	var e Event
 	if err := json.Unmarshal([]byte(`{"id":3,"type":"node_failure_detected","affected_children":[]}`), &e); err != nil || e.ID != 3 {
-		t.Errorf("%+v %v", e, err)
+		t.Errorf("Unmarshal of a node failure = %+v, %v; want the event with ID 3", e, err)
 	}
 }
 
 func TestDurations(t *testing.T) {
 	for text, want := range map[string]Duration{"250ms": 250e6, "infinity": Infinity, "0s": 0} {
 		var d Duration
-		if err := d.UnmarshalText([]byte(text)); err != nil || d != want || d.String() != text {
-			t.Errorf("%s: %s %v", text, d, err)
+		switch err := d.UnmarshalText([]byte(text)); {
+		case err != nil || d != want:
+			t.Errorf("UnmarshalText(%q) = %d, %v; want %d", text, d, err, want)
+		case d.String() != text:
+			t.Errorf("String() of %d = %q, want %q", d, d.String(), text)
 		}
 	}
 	for _, text := range []string{"-1s", "5", "", "forever"} {

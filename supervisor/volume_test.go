@@ -31,8 +31,11 @@ func TestNamedVolumesAreValidated(t *testing.T) {
 			t.Fatal(err)
 		}
 		prepared, errs := spec.Prepared()
-		if want == "" && len(errs) > 0 || want != "" && (len(errs) != 1 || !strings.Contains(errs[0].Message, want)) {
-			t.Errorf("%s: got %v, want %q", manifest, errs, want)
+		switch {
+		case want == "" && len(errs) > 0:
+			t.Errorf("preparing %s: got the errors %v, want none", manifest, errs)
+		case want != "" && (len(errs) != 1 || !strings.Contains(errs[0].Message, want)):
+			t.Errorf("preparing %s: got the errors %v, want one that contains %q", manifest, errs, want)
 		}
 		if needs, _ := format.Needs(prepared); want == "" && (needs == 5) != strings.Contains(manifest, "volumes") {
 			t.Errorf("%s needs version %d", manifest, needs)

@@ -17,7 +17,7 @@ func TestWorkers(t *testing.T) {
 		{"id": "sub", "supervisor": {"children": [{"id": "db", "behavior": "db"}]}}]}`), &s)
 	s, wrong := s.Prepared()
 	if err != nil || wrong != nil {
-		t.Fatal(err, wrong)
+		t.Fatalf("the manifest is invalid: %v, %v", err, wrong)
 	}
 	for scope, want := range map[WorkerScope]string{
 		ListedWorkers:   "top:web=web top:web=web top/sub:db=db",
