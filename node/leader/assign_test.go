@@ -28,7 +28,9 @@ func TestOrdersAreRepeatedEveryHUntilStateShowsThem(t *testing.T) {
 	w.ask(fsm.Command{TerminateChild: &fsm.TerminateChild{Key: key("a", "x")}})
 	acts = w.commit()
 	st := w.stops(acts, "n1")
-	w.want(len(st) == 1 && st[0].Timeout == 5*second && st[0].Session == w.session["n1"], "%+v", st)
+	w.want(len(st) == 1, "n1 got the stops %+v, want one", st)
+	w.want(st[0].Timeout == 5*second, "the stop has the timeout %v, want %v", st[0].Timeout, 5*second)
+	w.want(st[0].Session == w.session["n1"], "the stop names the session %v, want %v", st[0].Session, w.session["n1"])
 	w.seen()
 	w.advance(500 * ms)
 	w.want(len(w.stops(w.seen(), "n1")) == 1, "stopped again after H")
@@ -60,8 +62,12 @@ func TestHelloIsReconciledWithState(t *testing.T) {
 	acts := w.up("n1",
 		lease.Held{Key: key("a", "runs"), Inc: inc("runs"), Running: true}, lease.Held{Key: key("a", "stopping"), Inc: inc("stopping")}, stray)
 	sp, st := w.spawns(acts, "n1"), w.stops(acts, "n1")
-	w.want(len(sp) == 2 && sp[0].Key == key("a", "lost") && sp[1].Key == key("a", "placed"), "spawns %+v", sp)
-	w.want(len(st) == 2 && st[0].Key == stray.Key && st[0].Inc == stray.Inc && st[1].Key == key("a", "stopping"), "stops %+v", st)
+	w.want(len(sp) == 2 && sp[0].Key == key("a", "lost") && sp[1].Key == key("a", "placed"),
+		"n1 got the spawns %+v after its Hello, want a/lost and a/placed", sp)
+	w.want(len(st) == 2, "n1 got the stops %+v after its Hello, want two", st)
+	w.want(st[0].Key == stray.Key && st[0].Inc == stray.Inc,
+		"the first stop is %+v, want the stray child %+v", st[0], stray)
+	w.want(st[1].Key == key("a", "stopping"), "the second stop is for %s, want a/stopping", st[1].Key)
 	w.seen()
 	w.advance(500 * ms)
 	w.want(len(w.stops(w.seen(), "n1")) == 2, "the stray is stopped again after H")

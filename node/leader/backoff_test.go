@@ -25,7 +25,8 @@ func waiting(t *testing.T) *world {
 func TestS20ChildIsPlacedAfterBackoff(t *testing.T) {
 	w := waiting(t)
 	x := w.st.Child(key("a", "x"))
-	w.want(x.Wants && x.Status(w.st.Clock()) == sup.StatusBackoff, "%+v", x)
+	w.want(x.Wants && x.Status(w.st.Clock()) == sup.StatusBackoff,
+		"a/x is %+v, want it in backoff and wanting a node", x)
 	w.want(w.m.timerAt <= w.m.instantOf(x.NotBefore), "it wakes at %d for %d", w.m.timerAt, w.m.instantOf(x.NotBefore))
 	for w.m.clusterTime() < x.NotBefore-10*ms {
 		w.run(10 * ms)

@@ -42,8 +42,12 @@ func TestS28MaxPerNodeHoldsWithinOneEntry(t *testing.T) {
 	w.ask(fsm.Command{StartChild: &fsm.StartChild{Supervisor: "a", Spec: spec}})
 	w.settle()
 	o, _, _ := w.st.Outcome("key-" + itoa(w.serial))
-	w.want(o != nil && o.Problem != nil && o.Problem.Code == sup.CodeNoAvailableNode && len(o.Problem.Reasons) == 3 &&
-		o.Problem.Reasons[0].Reason == "it holds 1 of the supervisor's children, and max_per_node is 1", "%+v", o)
+	w.want(o != nil && o.Problem != nil, "starting a child beyond max_per_node had the outcome %+v, want a problem", o)
+	w.want(o.Problem.Code == sup.CodeNoAvailableNode && len(o.Problem.Reasons) == 3,
+		"the problem is %s with the reasons %+v, want %s with three reasons",
+		o.Problem.Code, o.Problem.Reasons, sup.CodeNoAvailableNode)
+	w.want(o.Problem.Reasons[0].Reason == "it holds 1 of the supervisor's children, and max_per_node is 1",
+		"the first reason is %q, want it to explain max_per_node", o.Problem.Reasons[0].Reason)
 }
 
 func TestS28StartBeyondCapacityFails(t *testing.T) {
@@ -93,8 +97,11 @@ func TestS28UnmetTagsAreExplained(t *testing.T) {
 	w.ask(fsm.Command{StartChild: &fsm.StartChild{Supervisor: "a", Spec: spec}})
 	w.settle()
 	o, _, _ := w.st.Outcome("key-" + itoa(w.serial))
-	w.want(o != nil && o.Problem != nil && o.Problem.Code == sup.CodeNoAvailableNode &&
-		o.Problem.Reasons[2] == (sup.NodeReason{Node: "n3", Reason: `its tag zone is "b", and the child requires "c"`}), "%+v", o)
+	w.want(o != nil && o.Problem != nil, "starting a child with an unmet tag had the outcome %+v, want a problem", o)
+	w.want(o.Problem.Code == sup.CodeNoAvailableNode,
+		"the problem is %s, want %s", o.Problem.Code, sup.CodeNoAvailableNode)
+	w.want(o.Problem.Reasons[2] == (sup.NodeReason{Node: "n3", Reason: `its tag zone is "b", and the child requires "c"`}),
+		"the third reason is %+v, want it to say that n3 is in zone b, not c", o.Problem.Reasons[2])
 }
 
 func TestS29SpreadHoldsWithinOneEntry(t *testing.T) {

@@ -44,21 +44,30 @@ func TestS29CustomSelectorCallsAreSequential(t *testing.T) {
 	w.want(len(w.log[0].Entry.Placements) == 0, "no prediction: %+v", w.log[0].Entry)
 	w.settle()
 	qs := w.selectorQueries()
-	w.want(len(qs) == 2 && qs[0].Key == key("a", "x") && qs[1].Key == key("b", "z"), "one query per supervisor: %+v", qs)
+	w.want(len(qs) == 2 && qs[0].Key == key("a", "x") && qs[1].Key == key("b", "z"),
+		"the selector queries are %+v, want one for a/x and one for b/z", qs)
 	q := qs[0]
-	w.want(q.Selector == "gpu" && len(q.Nodes) == 3 && q.Nodes[1].Name == "n2" && q.Nodes[1].Children == 0 && q.Nodes[1].Behaviors[0] == "job" &&
-		q.Child.Supervisor == "a" && q.Child.Spec.ID == "x", "%+v", q)
+	w.want(q.Selector == "gpu", "the query names the selector %q, want gpu", q.Selector)
+	w.want(len(q.Nodes) == 3, "the query lists the nodes %+v, want three", q.Nodes)
+	w.want(q.Nodes[1].Name == "n2" && q.Nodes[1].Children == 0 && q.Nodes[1].Behaviors[0] == "job",
+		"the second node of the query is %+v, want n2 with no children and the behavior job", q.Nodes[1])
+	w.want(q.Child.Supervisor == "a" && q.Child.Spec.ID == "x", "the query is about the child %+v, want a/x", q.Child)
 	w.want(w.st.Child(q.Key).Wants, "the slot waits")
 	*q.Child.Spec.ShutdownTimeout, q.Nodes[0].Behaviors[0] = 0, "scribbled"
 	w.want(w.st.Child(q.Key).ShutdownTimeout() > 0 && w.st.Node("n1").Behaviors[0] == "job", "the selector receives a copy")
 	w.answer(q, "n2", "")
 	w.want(w.node(key("a", "x")) == "n2", "placed on %s", w.node(key("a", "x")))
 	next := w.selectorQueries()
-	w.want(len(next) == 1 && next[0].Key == key("a", "y") && next[0].Nodes[1].Children == 1, "the next query sees the placement: %+v", next)
+	w.want(len(next) == 1 && next[0].Key == key("a", "y"), "the next queries are %+v, want one for a/y", next)
+	w.want(next[0].Nodes[1].Children == 1,
+		"the next query counts %d children on n2, want the 1 that was just placed", next[0].Nodes[1].Children)
 	w.answer(qs[1], "n3", "")
 	w.answer(next[0], "n1", "")
 	w.running()
-	w.want(w.node(key("b", "z")) == "n3" && w.node(key("a", "y")) == "n1" && w.st.Supervisor("a").Status == sup.StatusRunning, "all run")
+	w.want(w.node(key("b", "z")) == "n3", "b/z is on %q, want n3", w.node(key("b", "z")))
+	w.want(w.node(key("a", "y")) == "n1", "a/y is on %q, want n1", w.node(key("a", "y")))
+	w.want(w.st.Supervisor("a").Status == sup.StatusRunning,
+		"supervisor a is %s, want running", w.st.Supervisor("a").Status)
 	w.answer(qs[0], "n3", "") // duplicate answer
 	w.want(w.node(key("a", "x")) == "n2" && len(w.selectorQueries()) == 0, "answered once")
 }
@@ -93,8 +102,12 @@ func TestS29WithoutChoiceNothingIsPlaced(t *testing.T) {
 				w.answer(q, sup.NodeName(c.node), c.why)
 			}
 			o, _, _ := w.st.Outcome("key-" + itoa(w.serial))
-			w.want(o != nil && o.Problem != nil && o.Problem.Code == c.code && strings.Contains(o.Problem.Detail, c.words), "%+v", o)
-			w.want(c.code != sup.CodeSelectorNotRegistered || o.Problem.Selector == c.selector, "%+v", o.Problem)
+			w.want(o != nil && o.Problem != nil, "the start had the outcome %+v, want a problem", o)
+			w.want(o.Problem.Code == c.code, "the problem is %s, want %s", o.Problem.Code, c.code)
+			w.want(strings.Contains(o.Problem.Detail, c.words),
+				"the problem says %q, want it to contain %q", o.Problem.Detail, c.words)
+			w.want(c.code != sup.CodeSelectorNotRegistered || o.Problem.Selector == c.selector,
+				"the problem names the selector %q, want %q", o.Problem.Selector, c.selector)
 			w.want(utf8.ValidString(o.Problem.Detail) && len(o.Problem.Detail) <= fsm.MaxDetail, "%d bytes is too large for the log", len(o.Problem.Detail))
 			w.want(w.st.Child(key("a", "x")) == nil, "nothing is kept")
 		})
@@ -133,10 +146,13 @@ func TestS29SelectorIsRetriedForPendingChild(t *testing.T) {
 	w.report(key("a", "x"), fsm.ReportEnded, sup.ExitError)
 	w.settle()
 	q := w.selectorQueries()
-	w.want(len(q) == 1 && q[0].Child.LastNode == "n1" && q[0].Child.RestartCount == 1, "%+v", q)
+	w.want(len(q) == 1, "the selector queries after the crash are %+v, want one", q)
+	w.want(q[0].Child.LastNode == "n1" && q[0].Child.RestartCount == 1,
+		"the query is about %+v, want a child that last ran on n1 and has restarted once", q[0].Child)
 	w.answer(q[0], "", "not now")
 	x := w.st.Child(key("a", "x"))
-	w.want(x.Wants && x.PendingReason == `no_available_node: selector "gpu" chose no node: not now`, "%+v", x)
+	w.want(x.Wants && x.PendingReason == `no_available_node: selector "gpu" chose no node: not now`,
+		`a/x is %+v, want it pending with the selector's reason "not now"`, x)
 	entries := len(w.entries)
 	w.alive(selectorRetryDelay)
 	q = w.selectorQueries()
@@ -156,7 +172,8 @@ func TestS29SelectorIsRetriedForPendingChild(t *testing.T) {
 	w.answer(q[0], "n3", "")
 	w.want(w.st.Child(key("a", "x")).Wants, "not placed on a node that is down")
 	q = w.selectorQueries()
-	w.want(len(q) == 1 && len(q[0].Nodes) == 2, "%+v", q)
+	w.want(len(q) == 1 && len(q[0].Nodes) == 2,
+		"the selector queries after n3 went down are %+v, want one with two nodes", q)
 	w.ask(fsm.Command{TerminateChild: &fsm.TerminateChild{Key: key("a", "x")}})
 	w.settle()
 	w.answer(q[0], "n2", "")
@@ -183,7 +200,7 @@ func TestS29SelectorsRunOutsideDriverLoop(t *testing.T) {
 			began := time.Now()
 			d.selectNode(Select{ID: 1, Selector: name, Nodes: []sup.SelectorNode{{Name: "n1", Tags: map[string]string{}}}})
 			if in := <-d.inputs; in.ev != want {
-				t.Errorf("%s: %+v", name, in.ev)
+				t.Errorf("selectNode with the selector %s reported %+v, want %+v", name, in.ev, want)
 			}
 			if took := time.Since(began); took > 100*time.Millisecond {
 				t.Errorf("%s took %s", name, took)

@@ -43,7 +43,7 @@ func TestDriverLeadsAgentsAndAnswers(t *testing.T) {
 			t.Errorf("read index %d, %v", index, err)
 		}
 		if left, ok := r.LeaseLeft("n2"); !ok || left < second || left > 3*second {
-			t.Errorf("lease left %d, %v", left, ok)
+			t.Errorf("LeaseLeft(n2) = %d ns, %t; want between 1s and 3s", left, ok)
 		}
 		if _, ok := r.LeaseLeft("n9"); ok {
 			t.Error("n9 has a lease")
@@ -219,8 +219,11 @@ func TestDriverUnderLoad(t *testing.T) {
 			for j := range 20 {
 				k := fmt.Sprintf("k%d-%d", i, j)
 				res, err := r.Ask(context.Background(), request(k, fsm.Command{StartChild: &fsm.StartChild{Supervisor: "a", Spec: child(k)}}))
-				if err != nil || res.Status == fsm.Stale || res.Status == 0 {
-					t.Errorf("%s: %+v, %v", k, res, err)
+				switch {
+				case err != nil:
+					t.Errorf("starting %s failed: %v", k, err)
+				case res.Status == fsm.Stale || res.Status == 0:
+					t.Errorf("starting %s had the result %+v, want a status that is set and not stale", k, res)
 				}
 				if _, err := r.ReadIndex(context.Background()); err != nil {
 					t.Error(err)

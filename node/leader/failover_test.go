@@ -12,7 +12,8 @@ import (
 func TestP2NewLeaderProbesEverySilentNodeAtOnce(t *testing.T) {
 	w := three(t)
 	ps := of[Probe](w.seen())
-	w.want(len(ps) == 2 && ps[0].Node == "n2" && ps[1].Node == "n3", "probes %+v", ps)
+	w.want(len(ps) == 2 && ps[0].Node == "n2" && ps[1].Node == "n3",
+		"the new leader sent the probes %+v, want one to n2 and one to n3", ps)
 	w.want(ps[0].Session == w.session["n2"] && ps[0].Addr == "127.0.0.1:712", "probe %+v", ps[0])
 	stop := of[ProbeStop](w.up("n2"))
 	w.want(len(stop) == 1 && stop[0].Node == "n2", "hearing from n2 cancels its probe: %+v", stop)
@@ -32,7 +33,10 @@ func TestP2RefusedConnectionAfterBrokenSessionIsProof(t *testing.T) {
 	w.want(len(of[Probe](w.seen())) == 1, "it is probed again")
 	acts := w.step(Probed{Node: "n2", Session: w.session["n2"], Refused: true})
 	ds := downs(acts)
-	w.want(len(ds) == 1 && ds[0].Session == w.session["n2"] && ds[0].Why == "node n2 was lost: "+WhyRefused, "%+v", ds)
+	w.want(len(ds) == 1, "the refused probe led to the NodeDown commands %+v, want one", ds)
+	w.want(ds[0].Session == w.session["n2"], "NodeDown names the session %v, want %v", ds[0].Session, w.session["n2"])
+	w.want(ds[0].Why == "node n2 was lost: "+WhyRefused,
+		"NodeDown gives the reason %q, want the loss of n2 with %q", ds[0].Why, WhyRefused)
 	w.settle()
 	w.want(w.st.Node("n2").Status == fsm.MemberDown, "n2 is down")
 }
@@ -98,7 +102,10 @@ func TestP2FastFailoverAppliesWhereRefusalCanBeTrusted(t *testing.T) {
 			{Bootstrap: &fsm.Bootstrap{Cluster: "c", Settings: s}}, {Register: &fsm.Register{Level: format.Version, Node: "n2", ID: "2", Addr: c.addr}},
 		}})
 		w.lead()
-		w.want(len(of[Probe](w.seen())) == 1 == c.probes, "%s %s", c.mode, c.addr)
+		probes := of[Probe](w.seen())
+		w.want((len(probes) == 1) == c.probes,
+			"with fast_failover %s, the leader sent %d probes to %s, want probed = %t",
+			c.mode, len(probes), c.addr, c.probes)
 	}
 }
 
@@ -116,7 +123,8 @@ func TestP2RefusalOnLoopbackProvesDeathOnlyOnTheLeadersHost(t *testing.T) {
 		}})
 		w.lead(func(cfg *Config) { cfg.Loopback = c.leader })
 		acts := w.step(Probed{Node: "n2", Session: w.st.Node("n2").Session, Refused: true})
-		w.want(len(downs(acts)) == 1 == c.proves, "%+v", c)
+		w.want((len(downs(acts)) == 1) == c.proves,
+			"%+v: the refusal led to %d NodeDown commands, want proof of death = %t", c, len(downs(acts)), c.proves)
 	}
 }
 
@@ -140,7 +148,10 @@ func TestL3SessionRegisteredInThisTermLivesForW(t *testing.T) {
 	w.from("n2", lease.FromAgent{Register: w.registration("n2")})
 	acts := w.commit()
 	fs := w.frames(acts, "n2")
-	w.want(len(fs) > 0 && fs[0].Registered != nil && fs[0].Registered.Nonce == 7 && fs[0].Registered.Session == w.st.Node("n2").Session, "%+v", fs)
+	w.want(len(fs) > 0 && fs[0].Registered != nil, "n2 got the frames %+v, want Registered first", fs)
+	w.want(fs[0].Registered.Nonce == 7, "Registered has the nonce %d, want 7", fs[0].Registered.Nonce)
+	w.want(fs[0].Registered.Session == w.st.Node("n2").Session,
+		"Registered has the session %v, want %v", fs[0].Registered.Session, w.st.Node("n2").Session)
 	for w.st.Node("n2").Live() && w.now < at+10*second {
 		w.renew("n1", second)
 		w.run(10 * ms)
@@ -156,12 +167,17 @@ func TestA4RegisterAnswersStaleAndRefused(t *testing.T) {
 	r.Replaces = sup.Session{Gen: 1, Seq: 99}
 	w.from("n2", lease.FromAgent{Register: r})
 	fs := w.frames(w.commit(), "n2")
-	w.want(len(fs) == 1 && fs[0].Registered.Session.IsZero() && fs[0].Registered.Current == w.st.Node("n2").Session, "stale: %+v", fs[0].Registered)
+	w.want(len(fs) == 1, "a stale registration got the frames %+v, want one", fs)
+	w.want(fs[0].Registered.Session.IsZero() && fs[0].Registered.Current == w.st.Node("n2").Session,
+		"a stale registration got %+v, want no new session and the current one, %v",
+		fs[0].Registered, w.st.Node("n2").Session)
 	r = w.registration("n2")
 	r.ID = "another"
 	w.from("n2", lease.FromAgent{Register: r})
 	fs = w.frames(w.commit(), "n2")
-	w.want(len(fs) == 1 && fs[0].Registered.Refused != "" && fs[0].Registered.Session.IsZero(), "refused: %+v", fs[0].Registered)
+	w.want(len(fs) == 1, "a registration with another ID got the frames %+v, want one", fs)
+	w.want(fs[0].Registered.Refused != "" && fs[0].Registered.Session.IsZero(),
+		"a registration with another ID got %+v, want a refusal and no session", fs[0].Registered)
 	w.from("n2", lease.FromAgent{Register: &fsm.Register{Level: format.Version, Node: "n3"}})
 	w.want(len(w.log) == 0, "an agent can register only itself")
 }
@@ -175,8 +191,12 @@ func TestSettingsMismatchReportsBothValues(t *testing.T) {
 	w.stream["n2"] = w.serial
 	acts := w.step(StreamUp{Stream: w.serial}, w.frame("n2", lease.FromAgent{Hello: &lease.Hello{Node: "n2", Settings: s}}))
 	fs := w.frames(acts, "n2")
-	w.want(len(fs) == 1 && fs[0].Welcome.Refused == "" && fs[0].Welcome.TTL == 3*second && fs[0].Welcome.Differs ==
-		"cluster.lease_ttl is 5s in this node's file and 3s in the cluster; cluster.fast_failover is off in this node's file and loopback in the cluster", "%+v", fs[0].Welcome)
+	const differs = "cluster.lease_ttl is 5s in this node's file and 3s in the cluster; " +
+		"cluster.fast_failover is off in this node's file and loopback in the cluster"
+	w.want(len(fs) == 1, "a Hello with other settings got the frames %+v, want one", fs)
+	w.want(fs[0].Welcome.Refused == "" && fs[0].Welcome.TTL == 3*second,
+		"the Welcome is %+v, want no refusal and the cluster's TTL of 3s", fs[0].Welcome)
+	w.want(fs[0].Welcome.Differs == differs, "Differs = %q, want %q", fs[0].Welcome.Differs, differs)
 }
 
 func TestNewStreamReplacesPrevious(t *testing.T) {
@@ -185,7 +205,8 @@ func TestNewStreamReplacesPrevious(t *testing.T) {
 	old := w.stream["n2"]
 	acts := w.up("n2")
 	cs := of[CloseStream](acts)
-	w.want(len(cs) == 1 && cs[0].Stream == old, "%+v", cs)
+	w.want(len(cs) == 1 && cs[0].Stream == old,
+		"the leader closed the streams %+v, want only the previous stream %v", cs, old)
 	w.seen()
 	w.step(StreamDown{Stream: old})
 	w.want(len(of[Probe](w.seen())) == 0, "closing the previous stream has no effect")
@@ -273,7 +294,10 @@ func TestRestoreForeignAgentForcesNewGeneration(t *testing.T) {
 		rs := w.refusals(acts, "n1")
 		w.want(len(rs) > 0 && rs[0].Gen == c.want, "%s: n1 learns that its session is over: %+v", c.what, rs)
 		fs := w.frames(acts, "n2")
-		w.want(len(fs) == 1 && fs[0].Welcome != nil && fs[0].Welcome.Gen == c.want, "%s: n2 is welcomed after the bump: %+v", c.what, fs)
+		w.want(len(fs) == 1 && fs[0].Welcome != nil,
+			"%s: n2 got the frames %+v after the bump, want one Welcome", c.what, fs)
+		w.want(fs[0].Welcome.Gen == c.want,
+			"%s: n2 is welcomed to generation %d, want %d", c.what, fs[0].Welcome.Gen, c.want)
 	}
 }
 
@@ -311,13 +335,17 @@ func TestP3GoodbyeMovesChildrenAndThenEndsSession(t *testing.T) {
 	bye := lease.FromAgent{Goodbye: &lease.Goodbye{Session: w.session["n2"]}}
 	w.from("n2", bye)
 	w.from("n2", bye)
-	w.want(len(w.log) == 1 && len(moved(w.log[0].Entry)) == 1 && w.log[0].Entry.Commands[1].Leave != nil, "Leave is proposed once, with the first moves: %+v", w.log)
+	w.want(len(w.log) == 1, "two Goodbyes led to the proposals %+v, want one", w.log)
+	w.want(len(moved(w.log[0].Entry)) == 1 && w.log[0].Entry.Commands[1].Leave != nil,
+		"the proposal is %+v, want one move and then Leave", w.log[0].Entry)
 	acts := w.commit()
 	w.want(len(w.stops(acts, "n2")) == 1 && w.stops(acts, "n2")[0].Key == key("b", "y"), "movable children are stopped: %+v", w.stops(acts, "n2"))
 	w.report(key("b", "y"), fsm.ReportEnded, sup.ExitShutdown)
 	w.settle()
 	y := w.st.Child(key("b", "y"))
-	w.want(y.Phase == fsm.Placed && y.Node != "n2" && y.RestartCount <= 1, "y moves: %+v", y)
+	w.want(y.Phase == fsm.Placed && y.Node != "n2",
+		"b/y is %s on %q, want it placed on a node other than n2", y.Phase, y.Node)
+	w.want(y.RestartCount <= 1, "b/y has restarted %d times, want at most once", y.RestartCount)
 	w.want(len(farewells(w.frames(w.seen(), "n2"))) == 0, "the pinned child runs as long as others move")
 	w.running()
 	w.want(len(farewells(w.frames(w.seen(), "n2"))) == 1, "the node is then ordered to stop the unmovable children")
@@ -327,7 +355,8 @@ func TestP3GoodbyeMovesChildrenAndThenEndsSession(t *testing.T) {
 	w.want(len(w.frames(w.seen(), "n2")) == 0, "no farewell before the commit")
 	acts = w.commit()
 	fs := w.frames(acts, "n2")
-	w.want(len(fs) == 1 && fs[0].Farewell != nil && fs[0].Farewell.Done, "farewell: %+v", fs)
+	w.want(len(fs) == 1 && fs[0].Farewell != nil, "n2 got the frames %+v after the commit, want one Farewell", fs)
+	w.want(fs[0].Farewell.Done, "the Farewell is %+v, want Done", fs[0].Farewell)
 	w.want(w.st.Node("n2").Status == fsm.MemberLeft, "n2 has left")
 	w.settle()
 	w.want(w.st.Child(key("a", "p")).PendingReason != "", "the pinned child waits for n2")
@@ -347,5 +376,7 @@ func TestP3ChildrenStopInPlaceWithoutEligibleNode(t *testing.T) {
 	}
 	w.seen()
 	fs := w.frames(w.from("n2", bye), "n2")
-	w.want(len(fs) == 1 && fs[0].Farewell.StopInPlace != "" && len(w.log) == 0, "they are dead: %+v", fs)
+	w.want(len(fs) == 1 && fs[0].Farewell.StopInPlace != "",
+		"with no other live node, the Goodbye got the frames %+v, want one Farewell with StopInPlace", fs)
+	w.want(len(w.log) == 0, "with no other live node, the Goodbye led to the proposals %+v, want none", w.log)
 }

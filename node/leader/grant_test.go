@@ -34,7 +34,8 @@ func TestL1GrantWaitsForCommitProposedAfterRenewal(t *testing.T) {
 	acts = w.commit()
 	gs := w.grants(acts, "n2")
 	w.want(len(gs) == 1, "%d grants after the commit", len(gs))
-	w.want(gs[0].TTL == 3*second && gs[0].Fence == second/2 && gs[0].Session == w.session["n2"], "grant %+v", gs[0])
+	w.want(gs[0].TTL == 3*second && gs[0].Fence == second/2 && gs[0].Session == w.session["n2"],
+		"the grant is %+v, want a TTL of 3s, a fence of 500ms and the session %v", gs[0], w.session["n2"])
 }
 
 func TestL1AnyEntryServesAsTick(t *testing.T) {
@@ -212,9 +213,11 @@ func TestR1ReadsShareCommitProposedAfterThem(t *testing.T) {
 	w.want(len(w.log) == 2, "two reads share an entry, %d proposals", len(w.log))
 	acts := w.commit()
 	ready := of[ReadReady](acts)
-	w.want(len(ready) == 1 && ready[0].ID == 1 && ready[0].Index == w.index, "%+v", ready)
+	w.want(len(ready) == 1 && ready[0].ID == 1 && ready[0].Index == w.index,
+		"the first commit answered the reads %+v, want only read 1 at index %d", ready, w.index)
 	ready = of[ReadReady](w.commit())
-	w.want(len(ready) == 2 && ready[0].ID == 2 && ready[1].ID == 3 && ready[0].Index == w.index, "%+v", ready)
+	w.want(len(ready) == 2 && ready[0].ID == 2 && ready[1].ID == 3 && ready[0].Index == w.index,
+		"the second commit answered the reads %+v, want reads 2 and 3 at index %d", ready, w.index)
 	for i := range uint64(1000) {
 		w.step(ReadAsked{ID: 10 + i})
 	}
@@ -259,7 +262,9 @@ func TestF2RenewalFastPath(t *testing.T) {
 	riding := r.Ride()
 	w.now += second
 	grants := r.Commit(riding, w.now)
-	w.want(len(grants) == 1 && grants[0].Frame.Grant.Seq == 101 && grants[0].Until == w.now+2*second, "grants %+v", grants)
+	w.want(len(grants) == 1, "Commit returned the grants %+v, want one", grants)
+	w.want(grants[0].Frame.Grant.Seq == 101, "the grant answers renewal %d, want 101", grants[0].Frame.Grant.Seq)
+	w.want(grants[0].Until == w.now+2*second, "the grant lasts until %d, want %d", grants[0].Until, w.now+2*second)
 	w.want(r.Due() == never, "nothing waits")
 
 	w.now += w3 - second // the last lease known to the Machine has expired, but the concurrently granted one has not
@@ -315,7 +320,9 @@ func TestK1OnlyRefusedConnectionProvesDeath(t *testing.T) {
 	w.seen()
 	w.advance(w3 + ms)
 	silent := downs(w.seen())
-	w.want(len(silent) == 2 && !silent[0].Proven && !silent[1].Proven, "timeouts led to %+v", silent)
+	w.want(len(silent) == 2, "timeouts led to the NodeDown commands %+v, want two", silent)
+	w.want(!silent[0].Proven && !silent[1].Proven,
+		"timeouts led to %+v and %+v, want neither death proven", silent[0], silent[1])
 }
 
 func TestRestoreNoGrantOnceNewGenerationIsProposed(t *testing.T) {
@@ -384,7 +391,9 @@ func TestF2NewLeaderGrantsBeforeHello(t *testing.T) {
 			w.commit()
 		}
 		got := sentOn(w.seen(), 77)
-		w.want(len(got) == 0 && !c.granted || len(got) == 1 && c.granted && got[0].Grant != nil && got[0].Grant.Seq == 5, "%s: %+v", c.what, got)
+		w.want(len(got) == 0 && !c.granted || len(got) == 1 && c.granted && got[0].Grant != nil && got[0].Grant.Seq == 5,
+			"%s: the stream got the frames %+v, want granted = %t (one grant of renewal 5, or no frame)",
+			c.what, got, c.granted)
 		w.want((w.m.members["n2"].expiry == w.now+w3) == c.granted, "%s: not declared dead before %d", c.what, w.m.members["n2"].expiry)
 	}
 }

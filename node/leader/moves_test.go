@@ -152,7 +152,9 @@ func TestDrainChildrenThatStopAtOnceMoveTogether(t *testing.T) {
 	w.entries = nil
 	w.reportExits("n2", 1000)
 	w.settle()
-	w.want(len(w.entries) <= 2 && w.st.CountOn("n2") == 0 && w.st.WantingCount() == 0, "all are placed after %d entries", len(w.entries))
+	w.want(len(w.entries) <= 2, "placing the moved children took %d entries, want at most 2", len(w.entries))
+	w.want(w.st.CountOn("n2") == 0 && w.st.WantingCount() == 0,
+		"%d children are on n2 and %d want a node, want 0 and 0", w.st.CountOn("n2"), w.st.WantingCount())
 }
 
 func TestDrainNotifiesNodeBeforeCommit(t *testing.T) {
@@ -161,7 +163,9 @@ func TestDrainNotifiesNodeBeforeCommit(t *testing.T) {
 	w.seen()
 	w.from("n2", lease.FromAgent{Goodbye: &lease.Goodbye{Session: w.session["n2"]}})
 	told := w.stops(w.seen(), "n2")
-	w.want(len(told) == 600 && told[0].Move && len(w.log) == 1, "%d stop orders, %d entries", len(told), len(w.log))
+	w.want(len(told) == 600, "n2 got %d stop orders before the commit, want 600", len(told))
+	w.want(told[0].Move, "the first stop order is %+v, want a move", told[0])
+	w.want(len(w.log) == 1, "the Goodbye led to %d proposals, want 1", len(w.log))
 	var rs []fsm.Report
 	for _, st := range told {
 		rs = append(rs, fsm.Report{Key: st.Key, Inc: st.Inc, Kind: fsm.ReportMoved, Reason: sup.ExitShutdown})
@@ -173,7 +177,9 @@ func TestDrainNotifiesNodeBeforeCommit(t *testing.T) {
 	w.want(len(w.stops(w.seen(), "n2")) == 0, "no order is resent for a child that has reported")
 	w.commit()
 	w.commit()
-	w.want(w.st.CountOn("n2") == 0 && w.st.WantingCount() == 0 && len(w.log) == 0, "all are placed: %d on n2, %d want a node", w.st.CountOn("n2"), w.st.WantingCount())
+	w.want(w.st.CountOn("n2") == 0 && w.st.WantingCount() == 0,
+		"%d children are on n2 and %d want a node, want 0 and 0", w.st.CountOn("n2"), w.st.WantingCount())
+	w.want(len(w.log) == 0, "%d proposals are left, want 0", len(w.log))
 	in, _ := w.st.Info("pool")
 	w.want(in.TotalRestarts == 0, "uncounted: %+v", in)
 }
@@ -287,7 +293,8 @@ func TestDrainMovesNewlyPlacedChild(t *testing.T) {
 		w.settle()
 		w.running()
 		c := w.st.Child(key("pool", "c0000"))
-		w.want(c.Phase == fsm.Running && c.Node != next && c.Node != "n2", "it is %s on %s", c.Phase, c.Node)
+		w.want(c.Phase == fsm.Running && c.Node != next && c.Node != "n2",
+			"the child is %s on %s, want it running on neither %s nor n2", c.Phase, c.Node, next)
 		w.want(len(w.m.moves.open) == 0 && len(w.m.moves.bySupervisor) == 0, "nothing is under way: %+v", w.m.moves)
 	}
 	// In the middle of a start in order.
@@ -438,7 +445,9 @@ func TestRebalanceMovesWithinSameBounds(t *testing.T) {
 	}
 	for i := 0; w.st.Rebalancing() > 0 || w.underWay() > 0; i++ {
 		w.want(i < 100, "the moves never finish")
-		w.want(w.underWay() <= MaxCommandMoves || i > 2 && i < 6 && w.underWay() <= MaxCommandMoves+2, "%d are missing at once", w.underWay())
+		w.want(w.underWay() <= MaxCommandMoves || i > 2 && i < 6 && w.underWay() <= MaxCommandMoves+2,
+			"round %d: %d moves are under way, want at most %d, or two more in rounds 3 to 5",
+			i, w.underWay(), MaxCommandMoves)
 		if i == 2 { // a new leader continues, unaware of the two children that are starting
 			w.lead()
 			w.ready("n1", "n2", "n3")
@@ -447,7 +456,9 @@ func TestRebalanceMovesWithinSameBounds(t *testing.T) {
 		w.settle()
 		w.running()
 	}
-	w.want(w.st.CountOn("n1") == 10 && w.st.CountOn("n2") == 11 && w.st.CountOn("n3") == 10, "%d, %d, %d", w.st.CountOn("n1"), w.st.CountOn("n2"), w.st.CountOn("n3"))
+	w.want(w.st.CountOn("n1") == 10 && w.st.CountOn("n2") == 11 && w.st.CountOn("n3") == 10,
+		"n1, n2 and n3 hold %d, %d and %d children, want 10, 11 and 10",
+		w.st.CountOn("n1"), w.st.CountOn("n2"), w.st.CountOn("n3"))
 	w.want(w.node(key("pool", "c0000")) == "n2", "a client-supplied plan is ignored")
 }
 
@@ -470,7 +481,8 @@ func TestRemovedAgentDoesNotForceNewGeneration(t *testing.T) {
 	w.settle()
 	w.want(w.st.Gen() == 1, "no new generation: %d", w.st.Gen())
 	fs := w.frames(acts, "n3")
-	w.want(len(fs) == 1 && fs[0].Welcome != nil && fs[0].Welcome.Current.IsZero(), "the node learns that it has no session: %+v", fs)
+	w.want(len(fs) == 1 && fs[0].Welcome != nil, "the removed node got the frames %+v, want one Welcome", fs)
+	w.want(fs[0].Welcome.Current.IsZero(), "the Welcome names the session %v, want none", fs[0].Welcome.Current)
 	w.join("n3", "exec")
 	w.want(w.st.Node("n3").Session != old, "the node rejoins")
 }

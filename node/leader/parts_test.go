@@ -37,7 +37,8 @@ func TestF1OnePartIsInFlight(t *testing.T) {
 	w.want(carried() == 0, "something is left over before the start is applied")
 	w.settle()
 	asked := of[CatchUp](w.seen())
-	w.want(len(asked) == 1 && len(asked[0].Servers) == 1 && asked[0].Servers[0] == "n2", "the other server is asked %v", asked)
+	w.want(len(asked) == 1 && len(asked[0].Servers) == 1 && asked[0].Servers[0] == "n2",
+		"the leader asked for the catch-ups %v, want one that names only n2", asked)
 	w.want(w.st.Unfinished(), "all parts were proposed before n2 applied any")
 	there := w.st.Counts("a").Specs
 	w.step(Tick{})

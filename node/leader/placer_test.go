@@ -17,18 +17,22 @@ func TestBatchStartIsOneEntryWithItsPlacements(t *testing.T) {
 	w.seen()
 	w.entries = nil
 	id := w.ask(start("a", sup.RoundRobin, "x", "y", "z", "u"))
-	w.want(len(w.log) == 1 && len(w.log[0].Entry.Placements) == 4, "%+v", w.log)
+	w.want(len(w.log) == 1 && len(w.log[0].Entry.Placements) == 4,
+		"the start led to the proposals %+v, want one with four placements", w.log)
 	acts := w.commit()
 	w.want(len(w.log) == 0 && len(w.entries) == 1, "nothing is left to propose")
 	ans := of[Answer](acts)
-	w.want(len(ans) == 1 && ans[0].ID == id && ans[0].Result.Status == fsm.Pending, "%+v", ans)
+	w.want(len(ans) == 1 && ans[0].ID == id && ans[0].Result.Status == fsm.Pending,
+		"the commit led to the answers %+v, want one that says that request %v is pending", ans, id)
 	for i, n := range []sup.NodeName{"n1", "n2", "n3", "n1"} {
 		c := []string{"x", "y", "z", "u"}[i]
 		w.want(w.node(key("a", c)) == n, "round_robin puts %s on %s, not %s", c, n, w.node(key("a", c)))
 	}
 	w.want(w.st.Cursor("a") == "n1", "the cursor is %s", w.st.Cursor("a"))
 	sp := w.spawns(acts, "n1")
-	w.want(len(sp) == 2 && sp[0].Key == key("a", "x") && sp[0].Session == w.session["n1"] && sp[0].Inc.Index == w.index, "spawned at the commit: %+v", sp)
+	w.want(len(sp) == 2, "n1 got the spawns %+v at the commit, want two", sp)
+	w.want(sp[0].Key == key("a", "x") && sp[0].Session == w.session["n1"] && sp[0].Inc.Index == w.index,
+		"the first spawn is %+v, want a/x in the session %v at index %d", sp[0], w.session["n1"], w.index)
 }
 
 func TestBatchCrashIsOneCommit(t *testing.T) {
@@ -85,11 +89,18 @@ func TestBatchQueuesAreBounded(t *testing.T) {
 		w.ask(start("a", nil))
 	}
 	ans := of[Answer](w.seen())
-	w.want(len(ans) == 5 && ans[0].Result.Status == fsm.Refused && ans[0].Result.Problem.Code == sup.CodeBusy && ans[0].Result.Problem.Bound == MaxRequests, "%d answers", len(ans))
+	w.want(len(ans) == 5, "%d requests were answered at once, want the 5 beyond the limit", len(ans))
+	w.want(ans[0].Result.Status == fsm.Refused, "the first answer is %+v, want a refusal", ans[0].Result)
+	w.want(ans[0].Result.Problem.Code == sup.CodeBusy && ans[0].Result.Problem.Bound == MaxRequests,
+		"the refusal is %s with the bound %d, want %s with %d",
+		ans[0].Result.Problem.Code, ans[0].Result.Problem.Bound, sup.CodeBusy, MaxRequests)
 	w.commit()
 	last := w.log[len(w.log)-1].Entry
 	b, err := fsm.Encode(last, format.Version)
-	w.want(err == nil && len(last.Commands) > 100 && len(last.Commands) <= MaxCommands && len(b) <= MaxEntryBytes, "%d commands in %d bytes", len(last.Commands), len(b))
+	w.want(err == nil, "encoding the last entry: %v", err)
+	w.want(len(last.Commands) > 100 && len(last.Commands) <= MaxCommands,
+		"the last entry has %d commands, want 101 to %d", len(last.Commands), MaxCommands)
+	w.want(len(b) <= MaxEntryBytes, "the last entry has %d bytes, want at most %d", len(b), MaxEntryBytes)
 }
 
 func TestBatchReportIsNotProposedTwice(t *testing.T) {
@@ -106,7 +117,8 @@ func TestBatchReportIsNotProposedTwice(t *testing.T) {
 	w.from("n1", lease.FromAgent{Reports: []fsm.Report{r}})
 	w.want(len(w.log) == 1, "%d proposals", len(w.log))
 	fs := w.frames(w.commit(), "n1")
-	w.want(len(fs) == 1 && len(fs[0].Acks) == 1 && fs[0].Acks[0].Inc == r.Inc, "acknowledged on the new stream: %+v", fs)
+	w.want(len(fs) == 1 && len(fs[0].Acks) == 1 && fs[0].Acks[0].Inc == r.Inc,
+		"the new stream got the frames %+v, want one that acknowledges only the report of %v", fs, r.Inc)
 	w.from("n1", lease.FromAgent{Reports: []fsm.Report{r}})
 	fs = w.frames(w.commit(), "n1")
 	w.want(len(fs) == 1 && len(fs[0].Acks) == 1, "a stale report is acknowledged too")
@@ -116,7 +128,8 @@ func TestMutantAnswerBeforeCommit(t *testing.T) {
 	w := three(t, mutant("answer_before_commit"))
 	w.ask(start("a", nil))
 	ans := of[Answer](w.seen())
-	w.want(len(ans) == 1 && ans[0].Result.Status == fsm.OK, "%+v", ans)
+	w.want(len(ans) == 1 && ans[0].Result.Status == fsm.OK,
+		"the mutant gave the answers %+v before the commit, want one OK", ans)
 	w.settle()
 	w.want(len(of[Answer](w.seen())) == 0, "only once")
 }
@@ -146,7 +159,11 @@ func TestS29RoundRobinResumesFromReplicatedCursor(t *testing.T) {
 		w.running()
 		return w.node(key("a", id))
 	}
-	w.want(w.node(key("a", "2")) == "n2" && add("3") == "n3" && add("4") == "n1", "the next name is chosen, wrapping around")
+	w.want(w.node(key("a", "2")) == "n2", "the second child is on %q, want n2", w.node(key("a", "2")))
+	third := add("3")
+	fourth := add("4")
+	w.want(third == "n3" && fourth == "n1",
+		"the next children are on %q and %q, want n3 and then, wrapping around, n1", third, fourth)
 	w.lead()
 	w.ready("n1", "n2", "n3")
 	w.want(add("5") == "n2" && add("6") == "n3", "another leader continues")
@@ -158,7 +175,9 @@ func TestS29LeaderChoosesRandomNode(t *testing.T) {
 	w.ready("n1", "n2", "n3")
 	w.ask(start("a", sup.Random, "x", "y", "z"))
 	w.settle()
-	w.want(w.node(key("a", "x")) == "n3" && w.node(key("a", "y")) == "n1" && w.node(key("a", "z")) == "n2", "the random source decides")
+	x, y, z := w.node(key("a", "x")), w.node(key("a", "y")), w.node(key("a", "z"))
+	w.want(x == "n3" && y == "n1" && z == "n2",
+		"the children are on %q, %q and %q, want n3, n1 and n2 as drawn", x, y, z)
 }
 
 func TestS25LostNodesChildrenMoveInSameEntry(t *testing.T) {
@@ -173,7 +192,9 @@ func TestS25LostNodesChildrenMoveInSameEntry(t *testing.T) {
 	w.step(Probed{Node: "n2", Session: w.session["n2"], Refused: true})
 	acts := w.commit()
 	w.want(len(w.entries) == 1 && len(w.log) == 0, "one entry")
-	w.want(w.st.WantingCount() == 0 && w.st.CountOn("n1") == 3 && w.st.CountOn("n3") == 3, "%d, %d, %d", w.st.WantingCount(), w.st.CountOn("n1"), w.st.CountOn("n3"))
+	w.want(w.st.WantingCount() == 0, "%d children want a node after the entry, want 0", w.st.WantingCount())
+	w.want(w.st.CountOn("n1") == 3 && w.st.CountOn("n3") == 3,
+		"n1 and n3 hold %d and %d children, want 3 each", w.st.CountOn("n1"), w.st.CountOn("n3"))
 	w.want(len(w.spawns(acts, "n1"))+len(w.spawns(acts, "n3")) == 2, "both spawned")
 }
 
@@ -202,7 +223,9 @@ func TestS29FailoverPrefersANodeWithTheImage(t *testing.T) {
 			w.run(100 * ms)
 		}
 		got := w.node(key("a", "2"))
-		w.want(got != "" && got != "n2" && (got != lacking[0] || len(lacking) == 2), "%v lack the image, and the child is on %q", lacking, got)
+		w.want(got != "" && got != "n2", "the child is on %q after n2 was lost, want another node", got)
+		w.want((got != lacking[0] || len(lacking) == 2),
+			"the child is on %q, want a node with the image, which %v lack", got, lacking)
 	}
 }
 
@@ -246,23 +269,35 @@ func TestS19FirstStartWithoutNodeFails(t *testing.T) {
 	w.commit()
 	key := fmt.Sprint("key-", id)
 	w.want(len(w.log) == 1 && len(w.log[0].Entry.Unplaced) == 1, "reported immediately: %+v", w.log)
-	w.want(w.log[0].Entry.Unplaced[0].Problem.Code == sup.CodeBehaviorNotFound, "%+v", w.log[0].Entry.Unplaced[0].Problem)
+	w.want(w.log[0].Entry.Unplaced[0].Problem.Code == sup.CodeBehaviorNotFound,
+		"the child is unplaced with the problem %+v, want %s",
+		w.log[0].Entry.Unplaced[0].Problem, sup.CodeBehaviorNotFound)
 	w.settle()
 	o, _, _ := w.st.Outcome(key)
-	w.want(o != nil && o.Problem != nil && o.Problem.Code == sup.CodeBehaviorNotFound && o.Problem.Behavior == "nothing", "%+v", o)
+	w.want(o != nil && o.Problem != nil, "starting an unknown behavior had the outcome %+v, want a problem", o)
+	w.want(o.Problem.Code == sup.CodeBehaviorNotFound && o.Problem.Behavior == "nothing",
+		`the problem is %s for the behavior %q, want %s for "nothing"`,
+		o.Problem.Code, o.Problem.Behavior, sup.CodeBehaviorNotFound)
 	// Pinned to a node that lacks the behavior.
 	c = start("b", sup.OnNode("n2"), "x")
 	c.StartSupervisor.Spec.Children[0].Behavior = "nothing"
 	id = w.ask(c)
 	w.settle()
 	o, _, _ = w.st.Outcome(fmt.Sprint("key-", id))
-	w.want(o != nil && o.Problem != nil && o.Problem.Code == sup.CodeBehaviorNotFound && o.Problem.Node == "n2", "%+v", o)
+	w.want(o != nil && o.Problem != nil, "starting an unknown behavior on n2 had the outcome %+v, want a problem", o)
+	w.want(o.Problem.Code == sup.CodeBehaviorNotFound && o.Problem.Node == "n2",
+		"the problem is %s on the node %q, want %s on n2", o.Problem.Code, o.Problem.Node, sup.CodeBehaviorNotFound)
 	// Pinned to an unknown node.
 	id = w.ask(start("c", sup.OnNode("n9"), "x"))
 	w.settle()
 	o, _, _ = w.st.Outcome(fmt.Sprint("key-", id))
-	w.want(o != nil && o.Problem != nil && o.Problem.Code == sup.CodeNoAvailableNode && len(o.Problem.Reasons) == 4 &&
-		strings.HasPrefix(o.Problem.Detail, `no node can take child "x" of supervisor "c" now: n1: the child is pinned to n9; n2: `), "%+v", o)
+	const detail = `no node can take child "x" of supervisor "c" now: n1: the child is pinned to n9; n2: `
+	w.want(o != nil && o.Problem != nil, "starting a child on an unknown node had the outcome %+v, want a problem", o)
+	w.want(o.Problem.Code == sup.CodeNoAvailableNode && len(o.Problem.Reasons) == 4,
+		"the problem is %s with the reasons %+v, want %s with four reasons",
+		o.Problem.Code, o.Problem.Reasons, sup.CodeNoAvailableNode)
+	w.want(strings.HasPrefix(o.Problem.Detail, detail),
+		"the problem says %q, want the prefix %q", o.Problem.Detail, detail)
 }
 
 func TestS19S26PinnedChildWaitsAndReportsReasonOnce(t *testing.T) {
@@ -277,7 +312,8 @@ func TestS19S26PinnedChildWaitsAndReportsReasonOnce(t *testing.T) {
 	w.settle()
 	x := w.st.Child(key("a", "x"))
 	want := "no_available_node: n1: the child is pinned to n2; n2: down; n3: the child is pinned to n2"
-	w.want(x.Wants && x.PendingReason == want, "%q", x.PendingReason)
+	w.want(x.Wants, "a/x is %+v, want it waiting for a node", x)
+	w.want(x.PendingReason == want, "PendingReason = %q, want %q", x.PendingReason, want)
 	w.want(len(w.entries) == 2, "%d entries", len(w.entries))
 	told := func() (n int) {
 		for _, e := range w.entries {
@@ -318,7 +354,10 @@ func TestS33RestartOfPendingChildFailsWithoutNode(t *testing.T) {
 		id := w.ask(fsm.Command{RestartChild: &fsm.RestartChild{Key: key("a", "x")}})
 		w.settle()
 		o, _, _ := w.st.Outcome(fmt.Sprint("key-", id))
-		w.want(o != nil && o.Problem != nil && o.Problem.Code == sup.CodeNoAvailableNode && len(o.Problem.Reasons) == 3, "%+v", o)
+		w.want(o != nil && o.Problem != nil, "restarting the pending child had the outcome %+v, want a problem", o)
+		w.want(o.Problem.Code == sup.CodeNoAvailableNode && len(o.Problem.Reasons) == 3,
+			"the problem is %s with the reasons %+v, want %s with three reasons",
+			o.Problem.Code, o.Problem.Reasons, sup.CodeNoAvailableNode)
 		w.want(w.st.Child(key("a", "x")).PendingReason == pending, "still pending: %+v", w.st.Child(key("a", "x")))
 	}
 	w.join("n2")
@@ -374,7 +413,11 @@ func TestPlacementsOfLargeLossAreBoundedAndPipelined(t *testing.T) {
 	}
 	w.want(total == lost, "%d placements for %d children", total, lost)
 	w.settle()
-	w.want(w.st.WantingCount() == 0 && w.st.CountOn("n1")+w.st.CountOn("n3") == children && w.st.Check() == nil, "all are placed")
+	placed := w.st.CountOn("n1") + w.st.CountOn("n3")
+	invalid := w.st.Check()
+	w.want(w.st.WantingCount() == 0, "%d children want a node after settling, want 0", w.st.WantingCount())
+	w.want(placed == children, "n1 and n3 hold %d children, want all %d", placed, children)
+	w.want(invalid == nil, "Check() = %v, want no error", invalid)
 }
 
 // loaded is a leader of nodes with running children spread over them.

@@ -16,7 +16,7 @@ func (w *world) startSet(count int, sel *sup.Selector) {
 	s, wrong := sup.Spec{Name: "site", Selector: sel, Children: []sup.ChildSpec{
 		{ID: "web", Count: &count, Behavior: "exec", Args: sup.Args(sup.ExecArgs{Command: "/web"})},
 	}}.Prepared()
-	w.want(wrong == nil, "%v", wrong)
+	w.want(wrong == nil, "the manifest is invalid: %v", wrong)
 	w.ask(fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: s, Home: "n2"}})
 	w.settle()
 	w.running()

@@ -65,7 +65,8 @@ func TestU2PinnedChildWaitsForRestartingNode(t *testing.T) {
 	w.ask(start("app", sup.OnNode("n2"), "a"))
 	w.run(second)
 	c := w.st.Child(key("app", "a"))
-	w.want(c != nil && c.Wants && c.PendingReason == "", "the start did not wait: %+v", c)
+	w.want(c != nil && c.Wants && c.PendingReason == "",
+		"app/a is %+v while its node restarts, want it waiting without a pending reason", c)
 	w.resume("n2")
 	w.want(w.node(key("app", "a")) == "n2", "it was not placed after the restart")
 }

@@ -37,7 +37,9 @@ func TestL8RoundNeedsMajorityOfLaterAnswers(t *testing.T) {
 	w.want(len(r.Answer("n4", first, 1, w.now).Grants) == 0, "a nonvoter confirmed")
 	w.want(len(r.Answer("n3", first, 2, w.now).Grants) == 0, "a voter with a later term confirmed")
 	o := r.Answer("n2", first, 0, w.now)
-	w.want(len(o.Grants) == 1 && o.Grants[0].Frame.Grant.Seq == 1 && o.Confirmed.Round == 1, "the first answer led to %+v", o)
+	w.want(len(o.Grants) == 1 && o.Grants[0].Frame.Grant.Seq == 1,
+		"the first answer of a voter led to the grants %+v, want one of renewal 1", o.Grants)
+	w.want(o.Confirmed.Round == 1, "the first answer of a voter confirmed round %d, want 1", o.Confirmed.Round)
 	begin(3, 1)
 	o = r.Answer("n3", r.Awaits("n3"), 1, w.now)
 	w.want(len(o.Grants) == 2 && o.Confirmed.Round == 3, "a later round must confirm the earlier one: %+v", o)
@@ -257,8 +259,13 @@ func TestL8DriverGrantsAndReadsWhileLogHangs(t *testing.T) {
 			t.Error(err)
 		}
 		r.log.View(func(s *fsm.State) {
-			if !s.Node("n2").Live() || len(r.log.held) != 1 || r.log.held[0].entry.Term != 1 {
-				t.Errorf("the log holds %d entries, want one Tick of term 1", len(r.log.held))
+			switch {
+			case !s.Node("n2").Live():
+				t.Error("n2 is not live while the log hangs, want it live")
+			case len(r.log.held) != 1:
+				t.Errorf("the log holds %d entries, want one Tick", len(r.log.held))
+			case r.log.held[0].entry.Term != 1:
+				t.Errorf("the held entry has the term %d, want 1", r.log.held[0].entry.Term)
 			}
 		})
 	})

@@ -85,7 +85,10 @@ func TestJitterDelaysRunAndItsStartDeadline(t *testing.T) {
 	s := sup.Schedule{Cron: "@daily", Jitter: 30e9, StartDeadline: 5e9}
 	delay := int64(s.Delay(jobKey))
 	w, wall := newWorld(t), time.Date(2030, 1, 1, 23, 59, 58, 0, time.UTC).UnixNano()
-	w.want(delay > second && delay < int64(s.Jitter) && s.Delay(key("cron", "other")) != s.Delay(jobKey), "delay %d", delay)
+	w.want(delay > second && delay < int64(s.Jitter),
+		"Delay(%s) = %d ns, want between 1s and the jitter of %v", jobKey, delay, s.Jitter)
+	w.want(s.Delay(key("cron", "other")) != s.Delay(jobKey),
+		"two children have the same delay of %d ns, want different delays", delay)
 	w.apply(fsm.Entry{Wall: wall, Commands: []fsm.Command{applyJob(s)}})
 	w.lead()
 	w.step(TimeAgreed{Offset: wall - w.now, Until: w.now + 60*second})
