@@ -77,8 +77,13 @@ func TestRule_S5_ExitReasons(t *testing.T) {
 		{"a call panics", "panic at test.do: boom", actor.Error, true, func(r *rig, ref actor.Ref) {
 			_, err := r.run(ref, crash)
 			var p *actor.PanicError
-			if !errors.As(err, &p) || p.Value != "boom" || p.Type != "test.do" || !strings.Contains(p.Stack, "actor_test.go") {
-				t.Errorf("the caller got %#v", err)
+			switch {
+			case !errors.As(err, &p):
+				t.Errorf("the caller got %#v, want a PanicError", err)
+			case p.Value != "boom" || p.Type != "test.do":
+				t.Errorf(`the caller got the panic %q at %q, want "boom" at "test.do"`, p.Value, p.Type)
+			case !strings.Contains(p.Stack, "actor_test.go"):
+				t.Errorf("the stack of the panic does not name actor_test.go:\n%s", p.Stack)
 			}
 		}},
 		{"a cast panics", "panic at test.tell: boom", actor.Error, true, func(r *rig, ref actor.Ref) {
@@ -167,7 +172,8 @@ func TestArgsReachInit(t *testing.T) {
 		wantErr(t, r.s.Spawn(sp), nil)
 		if c.detail != "" {
 			if e := r.exit("w", 1); !strings.Contains(e.Detail, c.detail) || !e.InitFailed {
-				t.Errorf("%s: %+v", c.args, e)
+				t.Errorf("the actor with the arguments %s exited with %+v, want a failed init with %q",
+					c.args, e, c.detail)
 			}
 			continue
 		}
@@ -262,7 +268,7 @@ func TestRule_S14_HangingHandlerIsReported(t *testing.T) {
 	wantErr(t, <-failed, actor.ErrOutcomeUnknown) // at the kill, though the handler has not returned
 	h := r.s.Hanging(0)
 	if len(h) != 1 || h[0].Key != key("w") || h[0].Incarnation != 1 {
-		t.Errorf("hanging: %v", h)
+		t.Errorf("Hanging(0) = %v, want only incarnation 1 of w", h)
 	}
 	wantErr(t, note.Cast(t.Context(), ref, 1), actor.ErrGone)
 	if err := r.s.Spawn(r.spec("w", 2)); err == nil {
@@ -394,8 +400,11 @@ func TestMessagesWithoutHandler(t *testing.T) {
 	ref := r.spawn("w", 1)
 	_, err := alien.Call(r.bounded(), ref, 1)
 	var m *actor.MessageError
-	if !errors.As(err, &m) || m.Type != "test.alien" || m.Node != "n1" || m.Key != key("w") {
-		t.Errorf("%v", err)
+	switch {
+	case !errors.As(err, &m):
+		t.Errorf("a call without a handler returned %v, want a MessageError", err)
+	case m.Type != "test.alien" || m.Node != "n1" || m.Key != key("w"):
+		t.Errorf("a call without a handler returned %+v, want the type test.alien, the node n1 and the key of w", *m)
 	}
 	wantErr(t, err, actor.ErrUnhandled)
 	wantErr(t, lost.Cast(t.Context(), ref, 1), nil)
@@ -472,8 +481,12 @@ func TestRepliesAreEncodedBeforeTheNextMessage(t *testing.T) {
 	want(t, "ended", len(r.ends), 0)
 	_, err = call("test.show", "false")
 	var p *actor.PanicError
-	if !errors.As(err, &p) || p.Value != "write me not" || !strings.Contains(r.exit("w", 1).Detail, "write me not") {
-		t.Errorf("panic while encoding the reply: %v", err)
+	switch {
+	case !errors.As(err, &p) || p.Value != "write me not":
+		t.Errorf(`a call whose reply panics while it is encoded returned %v, want a PanicError with "write me not"`,
+			err)
+	case !strings.Contains(r.exit("w", 1).Detail, "write me not"):
+		t.Error(`the exit of the actor does not contain the panic "write me not"`)
 	}
 }
 
@@ -551,8 +564,15 @@ func TestLongPanicKeepsItsStack(t *testing.T) {
 	ref := r.spawn("w", 1)
 	_, err := r.run(ref, func(*actor.Context, *state) (int, error) { panic("boom \xff" + strings.Repeat("é", 100_000)) })
 	var p *actor.PanicError
-	if !errors.As(err, &p) || len(p.Value) > 1100 || !utf8.ValidString(p.Value) || !strings.HasPrefix(p.Value, "boom \uFFFDéé") || !strings.HasSuffix(p.Value, "é …") {
-		t.Errorf("the caller got %.2000v", err)
+	switch {
+	case !errors.As(err, &p):
+		t.Errorf("the caller got %.2000v, want a PanicError", err)
+	case len(p.Value) > 1100:
+		t.Errorf("the panic value has %d bytes, want at most 1100", len(p.Value))
+	case !utf8.ValidString(p.Value):
+		t.Errorf("the panic value is %q, want valid UTF-8", p.Value)
+	case !strings.HasPrefix(p.Value, "boom \uFFFDéé") || !strings.HasSuffix(p.Value, "é …"):
+		t.Errorf("the panic value is %q, want its start with the invalid byte replaced, and then an ellipsis", p.Value)
 	}
 	if e := r.exit("w", 1); len(e.Detail) > 4096 || !strings.Contains(e.Detail, "actor_test.go") {
 		t.Errorf("the exit has %d bytes: %.2000s", len(e.Detail), e.Detail)

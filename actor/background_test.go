@@ -225,7 +225,7 @@ func TestLaterAnswers(t *testing.T) {
 	call(func(n int, err error) { got <- fmt.Sprint(n, err) })
 	answer := <-answers
 	if n, err := add.Call(r.bounded(), w, 2); n != 2 || err != nil { // the actor keeps handling messages
-		t.Fatal(n, err)
+		t.Fatalf("add.Call(2) while an answer is pending = %d, %v; want 2", n, err)
 	}
 	answer(5, nil)
 	answer(6, nil)
@@ -242,7 +242,7 @@ func TestLaterAnswers(t *testing.T) {
 		t.Fatal(err)
 	}
 	if e := r.exit("w", 2); !strings.Contains(e.Detail, "Later must be called from a call handler") {
-		t.Error(e)
+		t.Errorf(`after Later in a cast handler, the exit is %+v, want "Later must be called from a call handler"`, e)
 	}
 }
 

@@ -133,7 +133,7 @@ func rejections(tb testing.TB, secrets map[string][]byte) func() {
 	ref := s.Ref("s", "w")
 	return func() {
 		if _, err := reject.Call(context.Background(), ref, struct{}{}); !errors.Is(err, errRejected) {
-			tb.Fatal(err)
+			tb.Fatalf("reject.Call returned %v, want %v", err, errRejected)
 		}
 	}
 }

@@ -27,7 +27,7 @@ func TestCheckpointRejectsStateThatWouldBeLost(t *testing.T) {
 		r := newRig(t, withStore)
 		_, err := r.run(r.spawn("w", 1), func(c *actor.Context, _ *state) (int, error) { return 0, c.Checkpoint(value) })
 		if (err != nil) != rejected {
-			t.Errorf("%#v: %v", value, err)
+			t.Errorf("Checkpoint(%#v) = %v, want rejected = %t", value, err, rejected)
 		}
 	}
 }
@@ -50,8 +50,13 @@ func TestUnreadableCheckpointEndsIncarnationWithoutTerminate(t *testing.T) {
 			return nil
 		}))
 		wantErr(t, r.s.Spawn(actor.Spec{Key: key("w"), Incarnation: 1, Behavior: behavior, State: []byte(`{"n":1,"new":1}`)}), nil)
-		if e := r.exit("w", 1); !e.Unfit || e.InitFailed != inInit || e.Reason != actor.Error || !strings.Contains(e.Detail, "no field matches new") {
-			t.Errorf("%s: %#v", behavior, e)
+		switch e := r.exit("w", 1); {
+		case !e.Unfit:
+			t.Errorf("%s exited with Unfit = false, want true: %#v", behavior, e)
+		case e.InitFailed != inInit:
+			t.Errorf("%s exited with InitFailed = %t, want %t", behavior, e.InitFailed, inInit)
+		case e.Reason != actor.Error || !strings.Contains(e.Detail, "no field matches new"):
+			t.Errorf(`%s exited with %#v, want an error that contains "no field matches new"`, behavior, e)
 		}
 	}
 }

@@ -22,8 +22,11 @@ func TestEncodedMessages(t *testing.T) {
 	act := doing{func(*actor.Context, *state) (int, error) { return 0, nil }}
 	var wrong *actor.MessageError
 	for _, err := range []error{tell.Cast(t.Context(), ref, act), func() error { _, err := do.Call(r.bounded(), ref, act); return err }()} {
-		if !errors.As(err, &wrong) || wrong.Answer || !strings.Contains(err.Error(), "fn is set but not exported") {
-			t.Errorf("a message with a function: %v", err)
+		switch {
+		case !errors.As(err, &wrong) || wrong.Answer:
+			t.Errorf("sending a function returned %#v, want a MessageError about the message, not the answer", err)
+		case !strings.Contains(err.Error(), "fn is set but not exported"):
+			t.Errorf(`sending a function returned %q, want it to contain "fn is set but not exported"`, err)
 		}
 	}
 	// The caller gets a copy of the reply.
@@ -55,8 +58,14 @@ func TestHandlerAndDeliveryErrors(t *testing.T) {
 			_, err := add.Call(r.bounded(), r.s.Ref("s", "p"), sends)
 			var failed *actor.HandlerError
 			var none *actor.NoAnswerError
-			if answered := errors.As(err, &failed); answered != want.answered || !answered && !errors.As(err, &none) || want.is != nil && !errors.Is(err, want.is) {
-				t.Errorf("encoded %t, %d: %#v", encode, sends, err)
+			switch answered := errors.As(err, &failed); {
+			case answered != want.answered:
+				t.Errorf("encoded %t: Call(%d) returned %#v, want a HandlerError = %t",
+					encode, sends, err, want.answered)
+			case !answered && !errors.As(err, &none):
+				t.Errorf("encoded %t: Call(%d) returned %#v, want a NoAnswerError", encode, sends, err)
+			case want.is != nil && !errors.Is(err, want.is):
+				t.Errorf("encoded %t: Call(%d) returned %#v, want it to wrap %v", encode, sends, err, want.is)
 			}
 		}
 	}

@@ -20,7 +20,7 @@ func TestFlowControlWindow(t *testing.T) {
 	one, typ := json.RawMessage("1"), actor.TypeOf("test.note")
 	for i := range actor.DefaultMailbox {
 		if err := note.Cast(t.Context(), ref, 1); err != nil {
-			t.Fatal(i, err)
+			t.Fatalf("cast %d of %d failed: %v; want all to fit into the mailbox", i+1, actor.DefaultMailbox, err)
 		}
 	}
 	wantErr(t, note.Cast(t.Context(), ref, 1), actor.ErrBusy)

@@ -61,7 +61,7 @@ func TestHandlersRunSynchronously(t *testing.T) {
 		return 100, nil
 	})
 	if n, err := actortest.Call(a, add, 2); err != nil || n != 7 {
-		t.Fatal(n, err)
+		t.Fatalf("Call(add, 2) = %d, %v; want 7", n, err)
 	}
 	if err := actortest.Cast(a, report, actor.RefTo("boards", "main")); err != nil {
 		t.Fatal(err)
@@ -74,16 +74,16 @@ func TestHandlersRunSynchronously(t *testing.T) {
 		t.Errorf("sent: %s", got)
 	}
 	if n, err := actortest.Call(a, add, 0); err != nil || n != 14 { // it doubled itself
-		t.Fatal(n, err)
+		t.Fatalf("Call(add, 0) = %d, %v; want 14", n, err)
 	}
 	if _, over := a.Exit(); over {
 		t.Error("the actor has exited")
 	}
 	if n, err := actortest.Call(a, add, 1000); err != nil || n != 100 {
-		t.Fatal(n, err)
+		t.Fatalf("Call(add, 1000) = %d, %v; want 100", n, err)
 	}
 	if e, over := a.Exit(); !over || e.Reason != actor.Normal {
-		t.Errorf("%+v %v", e, over)
+		t.Errorf("Exit() = %+v, %t; want a normal exit", e, over)
 	}
 }
 
@@ -96,14 +96,14 @@ func TestExitsAreReported(t *testing.T) {
 		t.Errorf("call without a responder: got %v", err)
 	}
 	if e := a.Stop(); e.Reason != actor.Shutdown {
-		t.Errorf("%+v", e)
+		t.Errorf("Stop() = %+v, want the reason %v", e, actor.Shutdown)
 	}
 	a = actortest.Start(t, counter())
 	if err := actortest.Cast(a, bust, "boom"); err != nil {
 		t.Fatal(err)
 	}
 	if e, over := a.Exit(); !over || e.Reason != actor.Error || !strings.Contains(e.Detail, "boom") {
-		t.Errorf("%+v %v", e, over)
+		t.Errorf(`Exit() after the cast of bust = %+v, %t; want an error that contains "boom"`, e, over)
 	}
 	if err := actortest.Cast(a, bust, "again"); !errors.Is(err, actor.ErrGone) {
 		t.Errorf("cast to an exited actor: %v", err)

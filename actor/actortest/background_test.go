@@ -68,7 +68,7 @@ func TestAsynchronousMessages(t *testing.T) {
 			t.Errorf("monitor after the exit: %v", m)
 		}
 		if text, err := actortest.Call(a, slowly, "yes"); text != "at last: yes" || err != nil {
-			t.Errorf("%q %v", text, err)
+			t.Errorf(`Call(slowly, "yes") = %q, %v; want "at last: yes"`, text, err)
 		}
 	})
 }
@@ -83,6 +83,6 @@ func TestFuncBehavior(t *testing.T) {
 		t.Errorf("it was to %q", what)
 	}
 	if e := a.Stop(); e.Reason != actor.Normal && e.Reason != actor.Shutdown {
-		t.Errorf("%v", e)
+		t.Errorf("Stop() = %+v, want a normal exit or a shutdown", e)
 	}
 }

@@ -30,8 +30,13 @@ func TestCheckpointOutlivesItsIncarnation(t *testing.T) {
 	if a.Kept(&kept) {
 		t.Error("a new actor already has a checkpoint")
 	}
-	if n, err := actortest.Call(a, plus, 3); n != 3 || err != nil || !a.Kept(&kept) || kept != 3 {
-		t.Errorf("added: %d %v, kept %d", n, err, kept)
+	switch n, err := actortest.Call(a, plus, 3); {
+	case n != 3 || err != nil:
+		t.Errorf("Call(plus, 3) = %d, %v; want 3", n, err)
+	case !a.Kept(&kept):
+		t.Error("Kept found no checkpoint after the call, want one")
+	case kept != 3:
+		t.Errorf("the checkpoint is %d, want 3", kept)
 	}
 	if n, err := actortest.Call(actortest.Resume(t, sum(), kept), plus, 4); n != 7 || err != nil {
 		t.Errorf("the next incarnation: %d %v", n, err)
@@ -50,7 +55,7 @@ func TestInvalidCheckpoints(t *testing.T) {
 	a := actortest.Start(t, b)
 	for n, words := range map[int]string{actor.MaxCheckpoint: "limit is 65536", -1: "as JSON"} {
 		if _, err := actortest.Call(a, keep, n); err == nil || !strings.Contains(err.Error(), words) {
-			t.Errorf("%d: %v", n, err)
+			t.Errorf("Call(keep, %d) returned %v, want an error that contains %q", n, err, words)
 		}
 		a = a.Restart() // a failed checkpoint ends the incarnation
 	}
@@ -68,6 +73,6 @@ func TestSecretIsSuppliedAndIsNoArgument(t *testing.T) {
 	})
 	actortest.Start(t, b, actortest.Secret("PASSWORD", "open"), "smtp").Restart()
 	if len(got) != 2 || got[0] != "smtp open" || got[1] != got[0] {
-		t.Errorf("init saw %q", got)
+		t.Errorf(`init saw %q, want "smtp open" at the start and at the restart`, got)
 	}
 }

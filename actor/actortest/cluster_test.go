@@ -79,8 +79,13 @@ func TestBehaviorUsesFakeCluster(t *testing.T) {
 			t.Errorf("first: %v %v", r, err)
 		}
 		all, err := a.Cluster().Children(t.Context(), "hands")
-		if err != nil || len(all) != 4 || all[3].ID != "child_4" || string(all[1].Args[0]) != "1" {
-			t.Errorf("hands: %+v %v", all, err)
+		switch {
+		case err != nil:
+			t.Errorf("Children(hands) failed: %v", err)
+		case len(all) != 4 || all[3].ID != "child_4":
+			t.Errorf("Children(hands) = %+v, want four that end with child_4", all)
+		case string(all[1].Args[0]) != "1":
+			t.Errorf("the second child has the argument %s, want 1", all[1].Args[0])
 		}
 	})
 }

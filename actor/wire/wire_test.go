@@ -94,7 +94,7 @@ func TestValuesRoundTrip(t *testing.T) {
 	} {
 		got, err := there(v)
 		if err != nil {
-			t.Errorf("%T %.80v: %v", v, v, err)
+			t.Errorf("the round trip of the %T %.80v failed: %v", v, v, err)
 		} else if !reflect.DeepEqual(got, v) && !cmp.Equal(got, v) {
 			t.Errorf("%T %.80v arrives as %.80v", v, v, got)
 		}
@@ -109,7 +109,7 @@ func TestValuesRoundTrip(t *testing.T) {
 	same := cmp.Options{cmp.AllowUnexported(order{}, inner{}), cmp.Comparer(func(a, b netip.Addr) bool { return a == b }),
 		cmp.Comparer(func(a, b *big.Int) bool { return a == b || a != nil && b != nil && a.Cmp(b) == 0 })}
 	if d := cmp.Diff(&want, got, same); d != "" {
-		t.Error(d)
+		t.Errorf("the round trip changed the value (-want +got):\n%s", d)
 	}
 }
 
@@ -131,8 +131,11 @@ func TestLossyValuesAreRejected(t *testing.T) {
 		{struct{ Done chan int }{make(chan int)}, "Done is a chan int"},
 		{ring, "cyclic"},
 	} {
-		if _, err := there(c.v); err == nil || !strings.Contains(err.Error(), c.want) || len(err.Error()) > 400 {
-			t.Errorf("%T: %.500v, want %q", c.v, err, c.want)
+		switch _, err := there(c.v); {
+		case err == nil || !strings.Contains(err.Error(), c.want):
+			t.Errorf("sending a %T returned %.500v, want an error that contains %q", c.v, err, c.want)
+		case len(err.Error()) > 400:
+			t.Errorf("sending a %T returned an error of %d bytes, want at most 400: %.500v", c.v, len(err.Error()), err)
 		}
 	}
 	locked[1].mu.Unlock()
@@ -158,7 +161,7 @@ func TestTypeVersionSkew(t *testing.T) {
 	}
 	var old before
 	if err := wire.Read(b, &old); err != nil || old != (before{"x", 3}) {
-		t.Errorf("%+v %v", old, err)
+		t.Errorf("Read into the earlier type = %+v, %v; want %+v", old, err, before{"x", 3})
 	}
 	for _, c := range []struct {
 		v    any
@@ -190,7 +193,7 @@ func TestAsJSON(t *testing.T) {
 	got, err := wire.JSON(b)
 	want := `{"At":"2026-02-03T04:05:06Z","Doc":[1],"Held":[1,null],"IP":"::1","Raw":"YWI=","Reply":{"supervisor":"s","child":"c"},"id":"x"}`
 	if err != nil || string(got) != want {
-		t.Errorf("%s %v", got, err)
+		t.Errorf("JSON() = %s, %v; want %s", got, err, want)
 	}
 }
 

@@ -17,13 +17,21 @@ func TestTableHashCollisions(t *testing.T) {
 		}
 		table.Add(cell)
 	}
-	if table.Get(b.key) != b || table.Get(c.key) != c || table.Len() != 3 {
-		t.Errorf("b or c is missing among %d cells", table.Len())
+	switch {
+	case table.Get(b.key) != b:
+		t.Errorf("Get(%s) = %p, want the added cell %p", b.key, table.Get(b.key), b)
+	case table.Get(c.key) != c:
+		t.Errorf("Get(%s) = %p, want the added cell %p", c.key, table.Get(c.key), c)
+	case table.Len() != 3:
+		t.Errorf("Len() = %d, want 3", table.Len())
 	}
 	seen := map[*cell]int{}
 	table.All(func(c *cell) { seen[c]++ })
-	if len(seen) != 3 || seen[a] != 1 || seen[b] != 1 {
-		t.Errorf("all are %v", seen)
+	switch {
+	case len(seen) != 3:
+		t.Errorf("All visited %d cells, want 3", len(seen))
+	case seen[a] != 1 || seen[b] != 1:
+		t.Errorf("All visited a %d times and b %d times, want each once", seen[a], seen[b])
 	}
 	delete(table.byHash, maphash.Comparable(table.seed, b.key)) // a ends
 	if table.Get(b.key) != b {

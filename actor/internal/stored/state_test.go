@@ -105,8 +105,11 @@ func TestDecodeNeverLosesData(t *testing.T) {
 		{`{}`, item{}, "non-pointer"},
 	} {
 		err := Decode([]byte(c.checkpoint), c.into)
-		if got := fmt.Sprint(c.into); err == nil && got != c.want || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s into %T: got %s, %v; want %s", c.checkpoint, c.into, got, err, c.want)
+		switch got := fmt.Sprint(c.into); {
+		case err == nil && got != c.want:
+			t.Errorf("decoding %s into %T: got %s, want %s", c.checkpoint, c.into, got, c.want)
+		case err != nil && !strings.Contains(err.Error(), c.want):
+			t.Errorf("decoding %s into %T: got the error %q, want %s", c.checkpoint, c.into, err, c.want)
 		}
 	}
 }

@@ -78,7 +78,7 @@ func TestVerifyAcceptsOrdinaryState(t *testing.T) {
 	defer s.Unlock()
 	for _, state := range []any{s, &s, (*state)(nil), nil, 7, box[date]{date{time.Now()}}} {
 		if err := verify(t, state); err != nil {
-			t.Errorf("%T: %v", state, err)
+			t.Errorf("verifying a %T returned %v, want no error", state, err)
 		}
 	}
 	if !Prepared(&box[*box[any]]{&box[any]{new(int)}}) || Prepared(s) {
