@@ -248,8 +248,12 @@ func TestReportsAreBatchedAndPaced(t *testing.T) {
 		r.ack(fmt.Sprintf("c%d", i), 10, fsm.ReportRunning)
 		total += len(sentReports(r.got))
 	}
-	if total < n || r.m.Status().Unacknowledged != 0 || len(r.m.reports.queue) != 0 {
-		t.Errorf("%d of %d sent, %d open", total, n, r.m.Status().Unacknowledged)
+	switch {
+	case total < n:
+		t.Errorf("%d reports were sent, want at least %d", total, n)
+	case r.m.Status().Unacknowledged != 0 || len(r.m.reports.queue) != 0:
+		t.Errorf("%d reports are unacknowledged and %d are queued, want 0 and 0",
+			r.m.Status().Unacknowledged, len(r.m.reports.queue))
 	}
 }
 

@@ -31,20 +31,29 @@ func TestDriverExecutesLeaderOrders(t *testing.T) {
 	bubble(t, func(t *testing.T, b *bench) {
 		b.run()
 		if s := b.Status(); !s.Live || s.Session != session(1) || s.Leader != "n2" {
-			t.Fatalf("status %+v", s)
+			t.Fatalf("Status() = %+v after the start, want live in the session %v with the leader n2", s, session(1))
 		}
 		if gen := <-b.gens; gen != 1 {
 			t.Errorf("remembers generation %d", gen)
 		}
 		b.leader.last().spawn("a", 10)
 		synctest.Wait()
-		if !b.runner.did("spawn a 10") || b.Status().Running != 1 || !slices.Contains(b.leader.reports, "a 10 1 ") {
-			t.Fatalf("runner %v, status %+v, reports %q", b.runner.log, b.Status(), b.leader.reports)
+		if !b.runner.did("spawn a 10") {
+			t.Fatalf(`the runner did %q, want "spawn a 10"`, b.runner.log)
+		}
+		if b.Status().Running != 1 {
+			t.Fatalf("%d children are running, want 1", b.Status().Running)
+		}
+		if !slices.Contains(b.leader.reports, "a 10 1 ") {
+			t.Fatalf(`the leader got the reports %q, want "a 10 1 " among them`, b.leader.reports)
 		}
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		if s := b.Status(); !s.Live || s.Lapses != 0 || s.MinLeft < ttl-h-ms {
-			t.Errorf("after a minute: %+v", s)
+		switch s := b.Status(); {
+		case !s.Live || s.Lapses != 0:
+			t.Errorf("Status() = %+v after a minute, want live without a lapse", s)
+		case s.MinLeft < ttl-h-ms:
+			t.Errorf("the lease fell to %d ns within a minute, want at least %d", s.MinLeft, ttl-h-ms)
 		}
 		b.end(t)
 	})
@@ -83,7 +92,8 @@ func TestDriverFencesInTimeAndReregisters(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		synctest.Wait()
 		if s := b.Status(); !s.Live || !session(1).Less(s.Session) || s.Lapses != 1 {
-			t.Errorf("status %+v", s)
+			t.Errorf("Status() = %+v after the leader returned, want live in a session after %v, with one lapse",
+				s, session(1))
 		}
 		b.end(t)
 	})
@@ -179,7 +189,7 @@ func TestDriverResumedAfterSleepFencesFirst(t *testing.T) {
 		c.Advance(time.Hour)
 		synctest.Wait()
 		if b.runner.did("spawn b 11") && !b.runner.did("fence") || !b.runner.did("fence") {
-			t.Errorf("runner %v", b.runner.log)
+			t.Errorf("the runner did %q after the host slept, want a fence", b.runner.log)
 		}
 		if len(b.exits) != 0 {
 			t.Error("the agent exited although all children had exited")
@@ -210,8 +220,11 @@ func TestDriverFindsLeaderAgain(t *testing.T) {
 		old.Close()
 		time.Sleep(maxRetry)
 		synctest.Wait()
-		if s := b.Status(); b.leader.last() == old || s.Session != session(1) || s.Lapses != 0 || s.Leader == "" {
-			t.Errorf("status %+v", s)
+		switch s := b.Status(); {
+		case b.leader.last() == old:
+			t.Error("the agent opened no new stream after the old one closed, want one")
+		case s.Session != session(1) || s.Lapses != 0 || s.Leader == "":
+			t.Errorf("Status() = %+v on the new stream, want the session %v, no lapse and a leader", s, session(1))
 		}
 		b.end(t)
 	})
@@ -227,8 +240,11 @@ func TestDriverLeavesSilentLeaderInTime(t *testing.T) {
 		b.leader.set(func() { b.leader.mute = false })
 		time.Sleep(maxRetry)
 		synctest.Wait()
-		if s := b.Status(); !old.closed() || !s.Live || s.Lapses != 0 || s.Session != session(1) {
-			t.Errorf("status %+v", s)
+		switch s := b.Status(); {
+		case !old.closed():
+			t.Error("the stream to the silent leader is open, want it closed")
+		case !s.Live || s.Lapses != 0 || s.Session != session(1):
+			t.Errorf("Status() = %+v, want live in the session %v without a lapse", s, session(1))
 		}
 		b.end(t)
 	})
@@ -266,8 +282,11 @@ func TestDriverLeavesGracefully(t *testing.T) {
 			b.leader.last().in <- lease.ToAgent{Stops: []lease.Stop{{Session: session(1), Key: key("a"), Inc: inc(10), Timeout: sec}}}
 		}()
 		kept, err := b.Leave(ctx)
-		if err != nil || len(kept) != 0 || !b.runner.did("stop a") {
-			t.Errorf("kept %v, %v, runner %v", kept, err, b.runner.log)
+		switch {
+		case err != nil || len(kept) != 0:
+			t.Errorf("Leave() = %v, %v; want no children kept and no error", kept, err)
+		case !b.runner.did("stop a"):
+			t.Errorf(`the runner did %q, want "stop a"`, b.runner.log)
 		}
 		b.end(t)
 	})
@@ -281,8 +300,11 @@ func TestDriverReportsUnmovedChildren(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		kept, err := b.Leave(ctx)
-		if err != nil || len(kept) != 1 || kept[0] != key("a") || ctx.Err() != nil {
-			t.Errorf("kept %v, %v, %v", kept, err, ctx.Err())
+		switch {
+		case err != nil || len(kept) != 1 || kept[0] != key("a"):
+			t.Errorf("Leave() = %v, %v; want only a kept and no error", kept, err)
+		case ctx.Err() != nil:
+			t.Errorf("Leave returned after its context ended (%v), want it to return sooner", ctx.Err())
 		}
 		b.end(t)
 	})

@@ -434,7 +434,7 @@ func TestRulesHoldInAnyOrderOfEvents(t *testing.T) {
 			return g[n].Draw(t, "")
 		}, "")
 		if x.run(150); x.bad != "" {
-			t.Fatalf("%s\n%s", x.bad, x.tail())
+			t.Fatalf("a rule was broken: %s\n%s", x.bad, x.tail())
 		}
 	})
 }

@@ -79,7 +79,8 @@ func TestA1_SettingsComeFromGrant(t *testing.T) {
 	sentAt := r.now
 	l := find[Lease](r.frame(lease.ToAgent{Grant: &lease.Grant{Session: session(1), Seq: r.m.renewSeq, TTL: 2 * ttl, Fence: ttl / 3, H: 2 * h}}))
 	if len(l) != 1 || l[0].Deadline != sentAt+2*ttl || l[0].Fence != ttl/3 {
-		t.Fatalf("lease %v", l)
+		t.Fatalf("the grant led to the leases %+v, want one with the deadline %d and the fence %d",
+			l, sentAt+2*ttl, ttl/3)
 	}
 	r.pass(h) // asked for before the answer
 	if got := renewals(r.pass(2*h - 1)); len(got) != 0 {
@@ -95,14 +96,15 @@ func TestA1_RenewalSchedule(t *testing.T) {
 	r.step(StreamUp{Stream: 1})
 	r.welcome(sup.Session{}, false)
 	if got := renewals(r.registered(session(1))); len(got) != 1 || got[0].Session != session(1) || got[0].Left != 0 {
-		t.Fatalf("after the registration: %v", got)
+		t.Fatalf("the registration led to the renewals %+v, want one for the session %v with no lease left",
+			got, session(1))
 	}
 	r.grant()
 	r.now += h / 2
 	r.step(StreamDown{Stream: 1})
 	r.step(StreamUp{Stream: 2})
 	if got := find[Send](r.got); len(got) != 2 || got[0].Frame.Renew == nil || got[1].Frame.Hello == nil { // a new leader's grant must not wait for a large Hello (F2)
-		t.Errorf("a new stream begins with %+v", got)
+		t.Errorf("a new stream begins with %+v, want a renewal and then a Hello", got)
 	}
 	if got := renewals(r.welcome(session(1), true)); len(got) != 1 {
 		t.Errorf("after the welcome: %v", got)
@@ -127,8 +129,11 @@ func TestA3_FencesAtDeadlineBeforeAnythingElse(t *testing.T) {
 	if !first[Fence](r.step(Tick{})) {
 		t.Fatalf("at the deadline: %v", r.got)
 	}
-	if s := r.m.Status(); !s.Session.IsZero() || s.Live || s.Fenced != 1 || s.Lapses != 1 {
-		t.Errorf("status %+v", s)
+	switch s := r.m.Status(); {
+	case !s.Session.IsZero() || s.Live:
+		t.Errorf("Status() = %+v after the deadline, want not live and no session", s)
+	case s.Fenced != 1 || s.Lapses != 1:
+		t.Errorf("Fenced = %d and Lapses = %d after the deadline, want 1 and 1", s.Fenced, s.Lapses)
 	}
 }
 

@@ -29,7 +29,7 @@ func TestP3_LeaderMovesChildrenThenProcessLeaves(t *testing.T) {
 	r.run("a", 10)
 	got := goodbyes(r.step(Leave{By: r.now + 30*sec}))
 	if len(got) != 1 || got[0].Done || got[0].Session != session(1) {
-		t.Fatalf("goodbye %v", got)
+		t.Fatalf("Leave sent the goodbyes %+v, want one for the session %v that is not Done", got, session(1))
 	}
 	r.spawn("b", 11) // nothing is accepted any more
 	r.wantNothing()
@@ -82,7 +82,7 @@ func TestP3_NewLeaderGetsGoodbyeWithReports(t *testing.T) {
 func TestP3_EmptyNodeLeavesImmediately(t *testing.T) {
 	r := leased(t, 1)
 	if got := goodbyes(r.step(Leave{By: r.now + 30*sec})); len(got) != 2 || got[0].Done || !got[1].Done {
-		t.Fatalf("goodbyes %v", got)
+		t.Fatalf("Leave of an empty node sent the goodbyes %+v, want two, of which only the second is Done", got)
 	}
 	r.frame(lease.ToAgent{Farewell: &lease.Farewell{Done: true}})
 	r.wantLeft()
@@ -103,8 +103,12 @@ func TestP3_WithNoOtherNodeChildrenStopInPlace(t *testing.T) {
 	}
 	r.end("a", 10, sup.ExitShutdown)
 	r.wantSentReports() // no exit: Left frees its slot, uncounted
-	if got := goodbyes(r.end("b", 11, sup.ExitKilled)); len(got) != 1 || !got[0].Done || got[0].Why != "killed "+key("b").String()+", which did not stop in time; no eligible node" {
-		t.Fatalf("then %v", r.got)
+	why := "killed " + key("b").String() + ", which did not stop in time; no eligible node"
+	switch got := goodbyes(r.end("b", 11, sup.ExitKilled)); {
+	case len(got) != 1 || !got[0].Done:
+		t.Fatalf("the last exit led to the goodbyes %+v, want one that is Done; all actions: %v", got, r.got)
+	case got[0].Why != why:
+		t.Fatalf("the goodbye gives the reason %q, want %q", got[0].Why, why)
 	}
 	r.frame(lease.ToAgent{Farewell: &lease.Farewell{Done: true}})
 	r.wantLeft("a", "b")
@@ -194,8 +198,12 @@ func TestP3_InPlaceStopHasReason(t *testing.T) {
 		}
 		r.frame(lease.ToAgent{Farewell: &lease.Farewell{Done: true}})
 		got := find[Left](r.got)
-		if len(got) != 1 || got[0].Why != c.why || (c.why == "") != (len(got[0].Kept) == 0) {
-			t.Errorf("%q: %+v", c.why, got)
+		switch {
+		case len(got) != 1 || got[0].Why != c.why:
+			t.Errorf("the Farewell led to %+v, want one Left with the reason %q", got, c.why)
+		case (c.why == "") != (len(got[0].Kept) == 0):
+			t.Errorf("Left with the reason %q keeps %v, want kept children exactly if there is a reason",
+				c.why, got[0].Kept)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/supnode/supnode/lease"
@@ -10,12 +11,27 @@ import (
 func TestA4_RegistersByNamingSessionThatItReplaces(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.Behaviors, c.Voter, c.Level = []string{"exec"}, true, 3 })
 	got := hellos(r.step(StreamUp{Stream: 1}))
-	if len(got) != 1 || got[0].Node != "n1" || got[0].ID != "u1" || got[0].Gen != 1 || !got[0].Session.IsZero() || got[0].Settings != settings() {
-		t.Fatalf("hello %+v", got)
+	if len(got) != 1 {
+		t.Fatalf("a new stream sent the Hellos %+v, want one", got)
+	}
+	if got[0].Node != "n1" || got[0].ID != "u1" || got[0].Gen != 1 || !got[0].Session.IsZero() {
+		t.Fatalf("the Hello is %+v, want the node n1, the ID u1, generation 1 and no session", got[0])
+	}
+	if got[0].Settings != settings() {
+		t.Fatalf("the Hello has the settings %+v, want %+v", got[0].Settings, settings())
 	}
 	reg := registers(r.welcome(session(7), true))
-	if len(reg) != 1 || reg[0].Replaces != session(7) || reg[0].Nonce == 0 || reg[0].Reconnects || !reg[0].Voter || reg[0].Level != 3 || reg[0].Behaviors[0] != "exec" {
-		t.Fatalf("register %+v", reg)
+	if len(reg) != 1 {
+		t.Fatalf("the Welcome led to the registrations %+v, want one", reg)
+	}
+	if reg[0].Replaces != session(7) {
+		t.Fatalf("the registration replaces the session %v, want %v", reg[0].Replaces, session(7))
+	}
+	if reg[0].Nonce == 0 || reg[0].Reconnects {
+		t.Fatalf("the registration is %+v, want a nonce and Reconnects = false", reg[0])
+	}
+	if !reg[0].Voter || reg[0].Level != 3 || reg[0].Behaviors[0] != "exec" {
+		t.Fatalf("the registration is %+v, want a voter of level 3 with the behavior exec, as configured", reg[0])
 	}
 	r.registered(session(8))
 	if r.m.session != session(8) || r.m.hasLease() {
@@ -38,7 +54,7 @@ func TestA4_BeforeFirstGrantNothingRuns(t *testing.T) {
 	r.wantSentReports("b 11 ended shutdown")
 	got := find[Spawn](r.grant())
 	if len(got) != 2 || got[0].Key != key("a") || got[1].Key != key("c") {
-		t.Fatalf("after the grant: %v", got)
+		t.Fatalf("the first grant led to the spawns %+v, want a and c", got)
 	}
 	if !first[Lease](r.got) {
 		t.Errorf("spawned before the lease was announced: %v", r.got)
@@ -69,7 +85,8 @@ func TestA4_RegistersOnlyAfterPreviousSessionStops(t *testing.T) {
 		t.Fatalf("registers with b left: %v", got)
 	}
 	if got := registers(r.end("b", 11, sup.ExitKilled)); len(got) != 1 || got[0].Replaces != session(2) || !got[0].Reconnects {
-		t.Errorf("registers %v", got)
+		t.Errorf("the last exit led to the registrations %+v, want one that reconnects and replaces the session %v",
+			got, session(2))
 	}
 }
 
@@ -78,8 +95,14 @@ func TestA4_RetriesWithNewNonceAndTakesOnlyNewestAnswer(t *testing.T) {
 	r.step(StreamUp{Stream: 1})
 	one := registers(r.welcome(session(1), true))[0].Nonce
 	again := registers(r.pass(ttl / 3))
-	if len(again) != 1 || again[0].Nonce == one || again[0].Replaces != session(1) {
-		t.Fatalf("after T_stall: %v", again)
+	if len(again) != 1 {
+		t.Fatalf("the stall led to the registrations %+v, want one", again)
+	}
+	if again[0].Nonce == one {
+		t.Fatalf("the second registration repeats the nonce %v, want a new one", one)
+	}
+	if again[0].Replaces != session(1) {
+		t.Fatalf("the second registration replaces the session %v, want %v", again[0].Replaces, session(1))
 	}
 	r.frame(lease.ToAgent{Registered: &lease.Registered{Nonce: one, Session: session(2), Current: session(2)}})
 	if !r.m.session.IsZero() {
@@ -106,12 +129,15 @@ func TestA4_NewStreamResumesLiveSession(t *testing.T) {
 	r.step(StreamDown{Stream: 1})
 	hello := hellos(r.step(StreamUp{Stream: 2}))
 	want := []lease.Held{{Key: key("a"), Inc: inc(10), Running: true}, {Key: key("b"), Inc: inc(11)}}
-	if len(hello) != 1 || hello[0].Session != session(2) || len(hello[0].Holding) != 2 || hello[0].Holding[0] != want[0] || hello[0].Holding[1] != want[1] {
-		t.Fatalf("hello %+v", hello)
+	if len(hello) != 1 || hello[0].Session != session(2) {
+		t.Fatalf("the new stream sent the Hellos %+v, want one for the session %v", hello, session(2))
+	}
+	if !slices.Equal(hello[0].Holding, want) {
+		t.Fatalf("the Hello lists the children %+v, want %+v", hello[0].Holding, want)
 	}
 	r.welcome(session(2), true)
 	if len(registers(r.got)) != 0 || has[Fence](r.got) || len(renewals(r.got)) != 1 {
-		t.Errorf("did %v", r.got)
+		t.Errorf("the Welcome to the live session led to %+v, want one renewal, no registration and no fence", r.got)
 	}
 }
 
@@ -120,8 +146,11 @@ func TestGenerations(t *testing.T) {
 		r := newRig(t)
 		r.step(StreamUp{Stream: 1})
 		got := find[Remember](r.frame(lease.ToAgent{Welcome: &lease.Welcome{Gen: 4, TTL: ttl, H: h}}))
-		if len(got) != 1 || got[0].Gen != 4 || len(registers(r.got)) != 1 {
-			t.Errorf("did %v", r.got)
+		switch {
+		case len(got) != 1 || got[0].Gen != 4:
+			t.Errorf("a Welcome of generation 4 led to the Remember actions %+v, want one of generation 4", got)
+		case len(registers(r.got)) != 1:
+			t.Errorf("a Welcome of generation 4 led to %+v, want one registration", r.got)
 		}
 	})
 	t.Run("an older leader has to bump first", func(t *testing.T) {
@@ -157,8 +186,11 @@ func TestRejectedNodeStopsEverything(t *testing.T) {
 	r.run("a", 10)
 	r.step(StreamUp{Stream: 2})
 	r.frame(lease.ToAgent{Welcome: &lease.Welcome{Gen: 1, Refused: "lease_ttl differs"}})
-	if got := find[Rejected](r.got); !first[Fence](r.got) || len(got) != 1 || got[0].Why != "lease_ttl differs" {
-		t.Errorf("did %v", r.got)
+	switch got := find[Rejected](r.got); {
+	case !first[Fence](r.got):
+		t.Errorf("the refusal led to %+v, want Fence first", r.got)
+	case len(got) != 1 || got[0].Why != "lease_ttl differs":
+		t.Errorf(`the refusal led to the Rejected actions %+v, want one with "lease_ttl differs"`, got)
 	}
 	r2 := newRig(t)
 	r2.step(StreamUp{Stream: 1})

@@ -65,9 +65,15 @@ func TestU3HangingActorFailsTheRestart(t *testing.T) {
 	r.announce(2 * sec)
 	r.pass(2 * sec)
 	failed, steps := find[RestartProgress](r.got), restartSteps(r.got)
-	if !has[Stop](r.got) || len(failed) != 1 || !strings.Contains(failed[0].Failure, "s/stuck") ||
-		len(steps) != 1 || steps[0].Resume.Failure != failed[0].Failure || !r.m.hasLease() {
-		t.Errorf("did %+v", r.got)
+	switch {
+	case !has[Stop](r.got):
+		t.Errorf("the restart did %+v, want a Stop of the hanging actor", r.got)
+	case len(failed) != 1 || !strings.Contains(failed[0].Failure, "s/stuck"):
+		t.Errorf("the restart reported %+v, want one failure that names s/stuck", failed)
+	case len(steps) != 1 || steps[0].Resume.Failure != failed[0].Failure:
+		t.Errorf("the restart sent the steps %+v, want one Resume with the failure %q", steps, failed[0].Failure)
+	case !r.m.hasLease():
+		t.Error("the node has no lease after the failed restart, want it kept")
 	}
 }
 
@@ -103,8 +109,15 @@ func TestU5NextProcessContinuesTheSession(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !reflect.DeepEqual(m.children, r.m.children) || !reflect.DeepEqual(m.marks, r.m.marks) || m.digest != r.m.digest || m.phases != r.m.phases {
-			t.Errorf("imported %+v, want %+v", m, r.m)
+		switch {
+		case !reflect.DeepEqual(m.children, r.m.children):
+			t.Errorf("Import restored the children %+v, want %+v", m.children, r.m.children)
+		case !reflect.DeepEqual(m.marks, r.m.marks):
+			t.Errorf("Import restored the marks %+v, want %+v", m.marks, r.m.marks)
+		case m.digest != r.m.digest:
+			t.Errorf("Import restored the digest %v, want %v", m.digest, r.m.digest)
+		case m.phases != r.m.phases:
+			t.Errorf("Import restored the phases %v, want %v", m.phases, r.m.phases)
 		}
 		next := &rig{t: t, m: m, now: r.now + 3*ttl}
 		next.step(StreamUp{Stream: 1})
@@ -114,8 +127,12 @@ func TestU5NextProcessContinuesTheSession(t *testing.T) {
 			t.Errorf("before an ordinary grant: %+v", next.got)
 		}
 		leases, steps := find[Lease](next.grant()), restartSteps(next.got)
-		if len(leases) != 1 || leases[0].Deadline != next.now+ttl || len(steps) != 1 || steps[0].Resume == nil {
-			t.Fatalf("the extension must be retracted before Resume: %+v", next.got)
+		if len(leases) != 1 || leases[0].Deadline != next.now+ttl {
+			t.Fatalf("the grant led to the leases %+v, want one that retracts the extension to %d",
+				leases, next.now+ttl)
+		}
+		if len(steps) != 1 || steps[0].Resume == nil {
+			t.Fatalf("the grant led to the restart steps %+v, want one Resume", steps)
 		}
 		if steps[0].Seq <= r.m.restartSeq {
 			t.Errorf("Resume has number %d, so Apply would take it for a repetition", steps[0].Seq)
@@ -146,14 +163,24 @@ func TestU5DriverRestsAfterExportAndFencesAfterLongGap(t *testing.T) {
 		b.leader.last().spawn("b", 11)
 		synctest.Wait()
 		state, err := b.Export()
-		if time.Sleep(time.Duration(2 * ttl)); err != nil || b.runner.did("spawn b 11") || !b.Status().Live {
-			t.Fatalf("while paused: %v, runner %q, status %+v", err, b.runner.log, b.Status())
+		time.Sleep(time.Duration(2 * ttl))
+		if err != nil {
+			t.Fatalf("Export() while paused failed: %v", err)
+		}
+		if b.runner.did("spawn b 11") {
+			t.Fatalf(`the runner did %q while paused, want no "spawn b 11"`, b.runner.log)
+		}
+		if !b.Status().Live {
+			t.Fatalf("Status() = %+v while paused, want live", b.Status())
 		}
 		b.Unpause()
 		b.CancelRestart("execve failed")
 		time.Sleep(time.Minute)
-		if s := b.Status(); !b.runner.did("spawn b 11") || s.Lapses != 0 || s.Deadline > c.Now()+ttl {
-			t.Errorf("after the cancellation: runner %q, status %+v", b.runner.log, s)
+		switch s := b.Status(); {
+		case !b.runner.did("spawn b 11"):
+			t.Errorf(`the runner did %q after the cancellation, want "spawn b 11"`, b.runner.log)
+		case s.Lapses != 0 || s.Deadline > c.Now()+ttl:
+			t.Errorf("Status() = %+v after the cancellation, want no lapse and a deadline by %d", s, c.Now()+ttl)
 		}
 		b.end(t)
 
@@ -168,8 +195,11 @@ func TestU5DriverRestsAfterExportAndFencesAfterLongGap(t *testing.T) {
 		if len(learned) == 0 || (<-learned).Lease != (fsm.Lease{TTL: ttl, H: h}) {
 			t.Error("the node does not learn the imported lease")
 		}
-		if s := next.Status(); s.Lapses != 1 || s.Children != 0 || len(next.exits) > 0 {
-			t.Errorf("after the extension has expired: %+v", s)
+		switch s := next.Status(); {
+		case s.Lapses != 1 || s.Children != 0:
+			t.Errorf("Status() = %+v after the extension expired, want one lapse and no children", s)
+		case len(next.exits) > 0:
+			t.Errorf("%d exits are pending after the extension expired, want 0", len(next.exits))
 		}
 		next.end(t)
 	})
@@ -179,11 +209,18 @@ func TestU4AgentKeepsItsExtensionWhileTheOnlyServerRestarts(t *testing.T) {
 	r := leased(t, 1)
 	r.frame(lease.ToAgent{Extend: new(session(1))})
 	r.answer()
-	if got := find[RestartProgress](r.step(Restart{Within: sec})); len(got) != 1 || got[0].Failure == "" || r.m.leaseLeft() <= ttl {
-		t.Errorf("a restart of the agent did %+v", r.got)
+	switch got := find[RestartProgress](r.step(Restart{Within: sec})); {
+	case len(got) != 1 || got[0].Failure == "":
+		t.Errorf("a restart of the agent reported %+v, want one failure", got)
+	case r.m.leaseLeft() <= ttl:
+		t.Errorf("the lease has %d ns left after the failed restart, want the extension beyond %d",
+			r.m.leaseLeft(), ttl)
 	}
-	if steps := restartSteps(r.frame(lease.ToAgent{Retract: true})); len(steps) != 1 || steps[0].Resume == nil || r.m.leaseLeft() > ttl {
-		t.Errorf("the server's cancellation did %+v", r.got)
+	switch steps := restartSteps(r.frame(lease.ToAgent{Retract: true})); {
+	case len(steps) != 1 || steps[0].Resume == nil:
+		t.Errorf("the server's cancellation led to the steps %+v, want one Resume", steps)
+	case r.m.leaseLeft() > ttl:
+		t.Errorf("the lease has %d ns left after the cancellation, want at most %d", r.m.leaseLeft(), ttl)
 	}
 }
 
@@ -245,8 +282,11 @@ func TestU3RunIsCancelledInTimeForTheOrderedStops(t *testing.T) {
 	if !has[Spawn](r.frame(lease.ToAgent{Spawns: []lease.Spawn{run}})) || has[Stop](r.pass(sec/4)) {
 		t.Fatal("the run got no time to finish")
 	}
-	if stops := find[Stop](r.pass(sec / 2)); len(stops) != 1 || stops[0].Key != key("run") || stops[0].Timeout >= sec/2 {
-		t.Fatalf("stops %+v, want only the run", stops)
+	switch stops := find[Stop](r.pass(sec / 2)); {
+	case len(stops) != 1 || stops[0].Key != key("run"):
+		t.Fatalf("the stops are %+v, want only the run", stops)
+	case stops[0].Timeout >= sec/2:
+		t.Fatalf("the run is stopped with a timeout of %d ns, want less than %d", stops[0].Timeout, sec/2)
 	}
 	r.end("run", 11, sup.ExitShutdown)
 	r.wantReport("run", 11, fsm.ReportEnded)

@@ -54,8 +54,11 @@ func TestHelloListsChildrenUnlessDigestMatches(t *testing.T) {
 			}
 			continue
 		}
-		if h := hellos[due]; len(hellos) != 1 || h == nil || h.Digest != 0 || len(h.Holding) != 1 {
-			t.Errorf("Hellos are %v, want one list at %d", hellos, due)
+		switch h := hellos[due]; {
+		case len(hellos) != 1 || h == nil:
+			t.Errorf("the Hellos are %v, want only one, at %d", hellos, due)
+		case h.Digest != 0 || len(h.Holding) != 1:
+			t.Errorf("the Hello is %+v, want a list of one child and no digest", h)
 		}
 	}
 }
@@ -76,8 +79,15 @@ func TestStaggeredAgentsSpreadRenewalsAndLists(t *testing.T) {
 	for seed := range uint64(100) {
 		m := staggered(seed, 1)
 		renewal, list := m.renewAt-1, m.stream.listAt-1-4*m.stagger
-		if len(m.pendingRenewals) != 1 || renewal >= m.renewInterval || list < 0 || list >= 16*m.stagger {
-			t.Fatalf("seed %d: %d renewals were sent; the next is due at %d, and the list at %d", seed, len(m.pendingRenewals), m.renewAt, m.stream.listAt)
+		if len(m.pendingRenewals) != 1 {
+			t.Fatalf("seed %d: %d renewals were sent, want 1", seed, len(m.pendingRenewals))
+		}
+		if renewal >= m.renewInterval {
+			t.Fatalf("seed %d: the next renewal is due after %d ns, want less than %d", seed, renewal, m.renewInterval)
+		}
+		if list < 0 || list >= 16*m.stagger {
+			t.Fatalf("seed %d: the list is due %d ns into its period, want at least 0 and less than %d",
+				seed, list, 16*m.stagger)
 		}
 		renewals[4*renewal/m.renewInterval]++
 		lists[list/(4*m.stagger)]++
@@ -93,9 +103,13 @@ func TestRenewalPhaseDoesNotDependOnWelcome(t *testing.T) {
 		prompt := staggered(seed, 1)
 		for _, welcomed := range []Instant{prompt.renewInterval / 2, 2 * prompt.renewInterval} {
 			m := staggered(seed, welcomed)
-			if (m.renewAt-prompt.renewAt)%m.renewInterval != 0 || m.renewAt <= welcomed || m.renewAt > welcomed+m.renewInterval {
+			if (m.renewAt-prompt.renewAt)%m.renewInterval != 0 {
 				t.Fatalf("seed %d: after a Welcome at %d, the next renewal is at %d, want the phase of %d",
 					seed, welcomed, m.renewAt, prompt.renewAt)
+			}
+			if m.renewAt <= welcomed || m.renewAt > welcomed+m.renewInterval {
+				t.Fatalf("seed %d: after a Welcome at %d, the next renewal is at %d, want it within the next %d ns",
+					seed, welcomed, m.renewAt, m.renewInterval)
 			}
 		}
 	}

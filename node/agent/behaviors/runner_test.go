@@ -75,15 +75,22 @@ func (r *rig) spawn(inc sup.Incarnation, args string) {
 func (r *rig) started(inc sup.Incarnation) {
 	r.t.Helper()
 	if e, ok := (<-r.events).(agent.Started); !ok || e.Key != key || e.Inc != inc {
-		r.t.Fatalf("%+v, want Started %s", e, inc)
+		r.t.Fatalf("the next event is %+v (Started: %t), want Started for %s %s", e, ok, key, inc)
 	}
 }
 
 func (r *rig) ended(inc sup.Incarnation, reason sup.ExitReason, initFailed bool, detail string) {
 	r.t.Helper()
 	e, ok := (<-r.events).(agent.Ended)
-	if !ok || e.Key != key || e.Inc != inc || e.Reason != reason || e.InitFailed != initFailed || !strings.Contains(e.Detail, detail) {
-		r.t.Fatalf("%+v, want Ended %s %s with %q", e, inc, reason, detail)
+	if !ok {
+		r.t.Fatalf("the next event is not Ended, want Ended for %s %s", key, inc)
+	}
+	if e.Key != key || e.Inc != inc {
+		r.t.Fatalf("%s %s ended, want %s %s", e.Key, e.Inc, key, inc)
+	}
+	if e.Reason != reason || e.InitFailed != initFailed || !strings.Contains(e.Detail, detail) {
+		r.t.Fatalf("%s ended with %+v, want the reason %s, InitFailed = %t and a detail that contains %q",
+			key, e, reason, initFailed, detail)
 	}
 }
 
@@ -96,7 +103,7 @@ func TestChildrenStartAndStop(t *testing.T) {
 		r.started(one)
 		n, err := get.Call(context.Background(), r.ref(), struct{}{})
 		if err != nil || n != 42 {
-			t.Fatal(n, err)
+			t.Fatalf("get.Call = %d, %v; want 42", n, err)
 		}
 		r.runner.Stop(agent.Stop{Key: key, Inc: sup.Incarnation{Gen: 1, Index: 6}, Timeout: 0}) // not here
 		r.runner.Stop(agent.Stop{Key: key, Inc: one, Timeout: int64(time.Second)})
@@ -140,7 +147,7 @@ func TestRule_S14_HangingChildEndsWhenItReturns(t *testing.T) {
 		r.runner.Stop(agent.Stop{Key: key, Inc: one, Timeout: int64(time.Second)})
 		time.Sleep(time.Minute)
 		if e, ok := (<-r.events).(agent.Hanging); !ok || e.Key != key || e.Inc != one {
-			t.Errorf("%+v, want Hanging", e)
+			t.Errorf("the next event is %+v (Hanging: %t), want Hanging for %s %s", e, ok, key, one)
 		}
 		if len(r.events) > 0 || len(r.runner.System().Hanging(time.Second)) != 1 {
 			t.Fatal("reported as exited or as not hanging")
@@ -181,7 +188,7 @@ func TestRule_A3_FenceKillsAndNewLeaseRunsAgain(t *testing.T) {
 		r.spawn(two, "5")
 		r.started(two)
 		if n, err := get.Call(t.Context(), r.ref(), struct{}{}); err != nil || n != 6 {
-			t.Fatal(n, err)
+			t.Fatalf("get.Call under the new lease = %d, %v; want 6", n, err)
 		}
 		r.runner.Kill(agent.Kill{Key: key, Inc: two})
 		r.ended(two, sup.ExitKilled, false, "killed")
