@@ -19,9 +19,9 @@ import (
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
+	"github.com/supnode/supnode/test/virtualtime"
 	"golang.org/x/sys/unix"
 )
 
