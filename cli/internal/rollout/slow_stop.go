@@ -42,6 +42,7 @@ func (s *stopWatch) explain(ctx context.Context, sess *session.Session, w superv
 		return ""
 	}
 	if !s.hasRenewed(ctx, sess, child.Node) {
+		s.since = time.Now().Add(time.Second - slowStop) // ask again in a second
 		return ""
 	}
 	s.explained[k] = true
