@@ -120,7 +120,8 @@ func (c *cell) encodeState(state any) ([]byte, error) {
 		return nil, fmt.Errorf("cannot encode the checkpoint as JSON: %w", err)
 	}
 	if b = stored.Wrap(state, b); len(b) > MaxCheckpoint {
-		return nil, fmt.Errorf("the checkpoint has %d bytes and the limit is %d; keep large state in an external store", len(b), MaxCheckpoint)
+		return nil, fmt.Errorf("the checkpoint has %d bytes and the limit is %d; keep large state in an external store",
+			len(b), MaxCheckpoint)
 	}
 	c.mu.Lock()
 	prepared := c.extra().preparesState

@@ -57,7 +57,8 @@ var (
 )
 
 // cause maps wire codes to errors. The codes must never change.
-var cause = [...]error{1: ErrBusy, 2: ErrGone, 3: ErrNotActor, 4: ErrNoNode, 5: ErrStale, 6: ErrDeadlock, 7: ErrTimeout, 8: ErrOutcomeUnknown,
+var cause = [...]error{1: ErrBusy, 2: ErrGone, 3: ErrNotActor, 4: ErrNoNode,
+	5: ErrStale, 6: ErrDeadlock, 7: ErrTimeout, 8: ErrOutcomeUnknown,
 	9: ErrUnhandled, 10: ErrUnbound, 11: ErrClosed}
 
 // CauseOf returns the wire code of the sentinel error of this package that err wraps, or 0.

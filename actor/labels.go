@@ -29,7 +29,10 @@ func newBehaviorInfo(b Behavior) *behaviorInfo {
 	if set.Size <= 0 {
 		set.Size = DefaultMailbox
 	}
-	return &behaviorInfo{set, b.Name(), make(chan time.Duration, 2*maxHandlerTimes), pprof.WithLabels(context.Background(), pprof.Labels(LabelBehavior, b.Name()))}
+	return &behaviorInfo{
+		set, b.Name(), make(chan time.Duration, 2*maxHandlerTimes),
+		pprof.WithLabels(context.Background(), pprof.Labels(LabelBehavior, b.Name())),
+	}
 }
 
 // label sets the child's profiler labels on the current goroutine.

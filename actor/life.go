@@ -178,7 +178,9 @@ func stackOfPanic() string {
 			seen = true
 		case !seen || f.Function == "":
 		case strings.HasPrefix(f.Function, "runtime.") && n == 0: // runtime frames above the panic site
-		case strings.HasSuffix(f.Function, "(*cell).handle"), strings.HasSuffix(f.Function, "(*cell).callInit"), strings.HasSuffix(f.Function, "(*cell).callTerminate"), strings.HasSuffix(f.Function, "(*cell).runBackground"):
+		case strings.HasSuffix(f.Function, "(*cell).handle"), strings.HasSuffix(f.Function, "(*cell).callInit"),
+			strings.HasSuffix(f.Function, "(*cell).callTerminate"),
+			strings.HasSuffix(f.Function, "(*cell).runBackground"):
 			return b.String()
 		default:
 			fmt.Fprintf(&b, "%s\n\t%s:%d\n", f.Function, f.File, f.Line)

@@ -125,7 +125,8 @@ func define[Q any](name string, call bool) *definition {
 		readers.Put(read)
 		return v, err
 	}
-	if other, taken := byName[index(call)].LoadOrStore(name, d); taken && (other.(*definition) == nil || other.(*definition).value != d.value) {
+	if other, taken := byName[index(call)].LoadOrStore(name, d); taken &&
+		(other.(*definition) == nil || other.(*definition).value != d.value) {
 		byName[index(call)].Store(name, (*definition)(nil))
 	}
 	return d
@@ -221,7 +222,10 @@ func (t CallMessage[Q, R]) Call(ctx context.Context, to Ref, q Q) (R, error) {
 		}
 		r, ok := v.(R)
 		if err == nil && !ok && v != nil {
-			err = &MessageError{Node: s.o.Node, Key: sl.key, Type: t.def.name, Answer: true, Err: fmt.Errorf("reply has type %T, expected %s", v, reflect.TypeFor[R]())}
+			err = &MessageError{
+				Node: s.o.Node, Key: sl.key, Type: t.def.name, Answer: true,
+				Err: fmt.Errorf("reply has type %T, expected %s", v, reflect.TypeFor[R]()),
+			}
 		}
 		return r, err
 	}

@@ -38,7 +38,10 @@ func callOnce[R any](ctx context.Context, sl *slot, inc Incarnation, from sender
 		return r, ended(err)
 	}
 	if err := wire.Read(reply, &r); err != nil {
-		return r, &MessageError{Node: s.o.Node, Key: sl.key, Type: m.def.name, Answer: true, Err: fmt.Errorf("cannot decode the reply: %w", err)}
+		return r, &MessageError{
+			Node: s.o.Node, Key: sl.key, Type: m.def.name, Answer: true,
+			Err: fmt.Errorf("cannot decode the reply: %w", err),
+		}
 	}
 	return r, nil
 }

@@ -55,7 +55,8 @@ func New(n Backend, o Options) (http.Handler, error) {
 		g.authority.Attach(auth.Files{Tokens: g.tokens.list, Certificates: o.Server.Certificates, TLSError: o.Server.reloadError})
 		g.tokens.changed.Store(new(func() {
 			if g.stored() {
-				g.audit.log.Warn("admin.tokens_file has changed, but the cluster stores its tokens; use `supnode token create` and `supnode token rm`")
+				g.audit.log.Warn(
+					"admin.tokens_file has changed, but the cluster stores its tokens; use `supnode token create` and `supnode token rm`")
 			}
 		}))
 	}
@@ -74,13 +75,19 @@ func newAPI(b Backend, o Options) (*api, *gate, error) {
 			OpenAPI: "3.1.0",
 			Info:    &huma.Info{Title: "supnode", Version: n.Status().Version, Description: "OTP-style supervision for a cluster."},
 			Components: &huma.Components{Schemas: schemas(), SecuritySchemes: map[string]*huma.SecurityScheme{
-				bearer: {Type: "http", Scheme: "bearer", Description: "A token that the cluster stores or, before their import, one from admin.tokens_file. Required if there are any."},
+				bearer: {
+					Type: "http", Scheme: "bearer",
+					Description: "A token that the cluster stores or, before their import, one from admin.tokens_file. Required if there are any.",
+				},
 			}},
 		},
 		Formats:       map[string]huma.Format{"application/json": strictJSON, "json": strictJSON},
 		DefaultFormat: "application/json",
 	}
-	a := &api{node: n, huma: humago.New(mux, config), log: o.Logger, followers: newFollowers(), tunnels: make(chan struct{}, maxInFlight()/2), server: o.Server, routes: map[string]route{}}
+	a := &api{
+		node: n, huma: humago.New(mux, config), log: o.Logger, followers: newFollowers(),
+		tunnels: make(chan struct{}, maxInFlight()/2), server: o.Server, routes: map[string]route{},
+	}
 	a.statusRoutes()
 	a.meRoutes()
 	a.clusterRoutes()
@@ -204,7 +211,10 @@ func (a *api) problem(ctx context.Context, method string, err error) *sup.Proble
 	case ctx.Err() != nil && method == http.MethodGet:
 		p = sup.ShuttingDown("")
 	case ctx.Err() != nil:
-		p = &sup.Problem{Code: sup.CodeOutcomeUnknown, Detail: "this node is shutting down; retry with the same Idempotency-Key to get the outcome"}
+		p = &sup.Problem{
+			Code:   sup.CodeOutcomeUnknown,
+			Detail: "this node is shutting down; retry with the same Idempotency-Key to get the outcome",
+		}
 	default:
 		a.log.Error("request failed", "method", method, "error", err)
 		p = &sup.Problem{Code: codeInternal, Detail: err.Error()}

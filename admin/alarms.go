@@ -36,7 +36,8 @@ type cancelAlarm struct {
 func (a *api) alarmRoutes() {
 	tags, missing := []string{"children"}, []sup.Code{sup.CodeSupervisorNotFound, sup.CodeChildNotFound, sup.CodeOlderNodes}
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/supervisors/{sup}/alarms", OperationID: "list-alarms", Summary: "List the alarms of actors", Tags: tags,
+		Method: http.MethodGet, Path: "/v1/supervisors/{sup}/alarms", OperationID: "list-alarms",
+		Summary: "List the alarms of actors", Tags: tags,
 		Description: "Includes the durable messages that are not delivered yet. No passive child is activated.",
 		Metadata:    map[string]any{needs: Operator}, Responses: refuses(asking, missing, stopped),
 	}, func(ctx context.Context, in *listAlarms) (*read[alarmList], error) {
@@ -44,7 +45,9 @@ func (a *api) alarmRoutes() {
 		if err != nil {
 			return nil, err
 		}
-		alarms := slices.DeleteFunc(append([]sup.AlarmInfo{}, ans.Alarms...), func(i sup.AlarmInfo) bool { return in.Failing && i.Attempts == 0 })
+		alarms := slices.DeleteFunc(append([]sup.AlarmInfo{}, ans.Alarms...), func(i sup.AlarmInfo) bool {
+			return in.Failing && i.Attempts == 0
+		})
 		return answered(ans, alarmList{alarms, ans.Next}), nil
 	})
 	register(a, huma.Operation{

@@ -45,7 +45,10 @@ func newChangeList(changes []sup.Change, warnings ...[]warning.Warning) *struct{
 
 func (a *api) applyRoutes() {
 	register(a, huma.Operation{
-		Method: http.MethodPut, Path: "/v1/supervisors/{sup}", OperationID: "apply-manifest", Responses: refuses(changing, stopped, placing, sup.CodeNameTaken, sup.CodeWrongStrategy, sup.CodeRolloutCancelled, sup.CodeStopPending, sup.CodeDuplicateSupervisor, sup.CodeETagMismatch, sup.CodeConflict),
+		Method: http.MethodPut, Path: "/v1/supervisors/{sup}", OperationID: "apply-manifest",
+		Responses: refuses(changing, stopped, placing, sup.CodeNameTaken, sup.CodeWrongStrategy,
+			sup.CodeRolloutCancelled, sup.CodeStopPending, sup.CodeDuplicateSupervisor,
+			sup.CodeETagMismatch, sup.CodeConflict),
 		Summary: "Apply a manifest", Tags: []string{"supervisors"},
 		Description: "Creates the supervisor or updates it to match the manifest: starts new children, restarts " +
 			"changed ones and deletes those that the manifest omits. The manifest's order becomes the start " +
@@ -57,7 +60,11 @@ func (a *api) applyRoutes() {
 
 func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Body changeList }, error) {
 	if k, sub := in.Supervisor.Parent(); sub {
-		return nil, invalid(sup.FieldError{Location: "name", Message: fmt.Sprintf("%q is child %q of supervisor %q; apply the parent's manifest instead", in.Supervisor, k.Child, k.Supervisor)})
+		return nil, invalid(sup.FieldError{
+			Location: "name",
+			Message: fmt.Sprintf("%q is child %q of supervisor %q; apply the parent's manifest instead",
+				in.Supervisor, k.Child, k.Supervisor),
+		})
 	}
 	spec := in.Body
 	var wrong []sup.FieldError
@@ -66,7 +73,10 @@ func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Bo
 		spec.Name = in.Supervisor
 	case in.Supervisor:
 	default:
-		wrong = append(wrong, sup.FieldError{Location: "name", Message: fmt.Sprintf("the path names supervisor %q, but the manifest names %q", in.Supervisor, spec.Name)})
+		wrong = append(wrong, sup.FieldError{
+			Location: "name", Message: fmt.Sprintf("the path names supervisor %q, but the manifest names %q",
+				in.Supervisor, spec.Name),
+		})
 	}
 	spec, err := manifest(ctx, spec, wrong...)
 	if err != nil {
@@ -75,10 +85,16 @@ func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Bo
 	in.NewVolumes = in.NewVolumes || in.AllowDataLoss // for a leader of an earlier release
 	warnings := append(warning.Of(&in.Body, &spec, time.Now()), a.spreadWarnings(ctx, spec.Name, &in.Body)...)
 	if in.DryRun {
-		q := node.Query{Manifest: &spec, KeepImages: in.KeepImages, Pull: in.Pull, NewVolumes: in.NewVolumes, AllowDataLoss: in.AllowDataLoss}
+		q := node.Query{
+			Manifest: &spec, KeepImages: in.KeepImages, Pull: in.Pull,
+			NewVolumes: in.NewVolumes, AllowDataLoss: in.AllowDataLoss,
+		}
 		return a.dryRun(ctx, q, in.etag(), warnings)
 	}
-	apply := &fsm.ApplyManifest{Spec: spec, Home: a.node.Name(), IfMatch: in.etag(), Force: in.Force, KeepImages: in.KeepImages, NewVolumes: in.NewVolumes}
+	apply := &fsm.ApplyManifest{
+		Spec: spec, Home: a.node.Name(), IfMatch: in.etag(), Force: in.Force,
+		KeepImages: in.KeepImages, NewVolumes: in.NewVolumes,
+	}
 	apply.Pull, apply.AllowDataLoss = in.Pull, in.AllowDataLoss
 	warnings = append(warnings, a.volumeWarnings(ctx, &spec)...)
 	done, err := a.node.Do(ctx, fsm.Command{ApplyManifest: apply}, in.IdempotencyKey)

@@ -79,7 +79,10 @@ func (g *gate) check(secret string, needs Role, request string) (who *Token, p *
 		}
 	}
 	if !who.Role.Includes(needs) {
-		p = &sup.Problem{Code: sup.CodeForbidden, Detail: fmt.Sprintf("%s requires the %s role; token %q has the %s role", request, needs, who.Name, who.Role)}
+		p = &sup.Problem{
+			Code: sup.CodeForbidden, Detail: fmt.Sprintf("%s requires the %s role; token %q has the %s role",
+				request, needs, who.Name, who.Role),
+		}
 	}
 	return who, p
 }

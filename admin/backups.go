@@ -67,7 +67,8 @@ func (a *api) backupRoutes() {
 	type status = struct{ Body sup.BackupStatus }
 	operation := func(method, path string, role Role, id, summary, description string) huma.Operation {
 		return huma.Operation{
-			Method: method, Path: "/v1/backups" + path, OperationID: id, Summary: summary, Description: description, Tags: []string{"backups"},
+			Method: method, Path: "/v1/backups" + path, OperationID: id, Summary: summary,
+			Description: description, Tags: []string{"backups"},
 			Metadata: map[string]any{needs: role}, Responses: refuses(asking, sup.CodeOlderNodes, sup.CodeConflict, sup.CodeVolumeNotFound),
 		}
 	}
@@ -85,7 +86,8 @@ func (a *api) backupRoutes() {
 			return &struct{ Body backupSetupResult }{backupSetupResult{initialized}}, err
 		}))
 
-	register(a, operation(http.MethodPost, "/run", Operator, "run-backup", "Make a backup now", "Returns once the backup is complete."+continues),
+	register(a, operation(http.MethodPost, "/run", Operator, "run-backup", "Make a backup now",
+		"Returns once the backup is complete."+continues),
 		withCapability(a, func(ctx context.Context, store backupStore, in *namedBackup) (*status, error) {
 			done, err := store.RunBackup(ctx, in.Name)
 			return &status{done}, err
@@ -99,7 +101,8 @@ func (a *api) backupRoutes() {
 		}))
 
 	register(a, operation(http.MethodPost, "/restore", Admin, "restore-volumes", "Replace volumes with their backups",
-		"Downloads the backups, stops the children that have the volumes, and starts them on the new copies. After a failure they run as before."+continues),
+		"Downloads the backups, stops the children that have the volumes, and starts them on the new copies. After a failure they run as before."+
+			continues),
 		withCapability(a, func(ctx context.Context, store backupStore, in *restoreVolumes) (*struct{ Body sup.RestorePlan }, error) {
 			plan, err := store.RestoreVolumes(ctx, in.Body)
 			return &struct{ Body sup.RestorePlan }{plan}, err
@@ -121,5 +124,10 @@ type backupOptions sup.BackupPolicy
 
 // Schema implements huma.SchemaProvider.
 func (backupPolicySchema) Schema(r huma.Registry) *huma.Schema {
-	return &huma.Schema{OneOf: []*huma.Schema{oneOf("", sup.BackupPause, sup.BackupPostgres, sup.BackupLive, sup.BackupOff), r.Schema(reflect.TypeFor[backupOptions](), true, "")}}
+	return &huma.Schema{
+		OneOf: []*huma.Schema{
+			oneOf("", sup.BackupPause, sup.BackupPostgres, sup.BackupLive, sup.BackupOff),
+			r.Schema(reflect.TypeFor[backupOptions](), true, ""),
+		},
+	}
 }

@@ -101,15 +101,19 @@ func withCapability[T, I, O any](a *api, handle func(context.Context, T, I) (*O,
 func (a *api) bundleRoutes() {
 	const all, one = "/v1/bundles", "/v1/bundles/{digest}"
 	type info = struct{ Body sup.BundleInfo }
-	tags, storing := []string{"bundles"}, []sup.Code{sup.CodeNoLeader, sup.CodeOutcomeUnknown, sup.CodeOlderNodes, sup.CodeQuotaExceeded, sup.CodeNodeUnreachable}
+	tags, storing := []string{"bundles"}, []sup.Code{
+		sup.CodeNoLeader, sup.CodeOutcomeUnknown, sup.CodeOlderNodes, sup.CodeQuotaExceeded, sup.CodeNodeUnreachable,
+	}
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: all, OperationID: "list-bundles", Summary: "List bundles", Tags: tags, Responses: refuses(asking, sup.CodeOlderNodes),
+		Method: http.MethodGet, Path: all, OperationID: "list-bundles", Summary: "List bundles",
+		Tags: tags, Responses: refuses(asking, sup.CodeOlderNodes),
 	}, withCapability(a, func(ctx context.Context, store bundleStore, _ *struct{ Patience }) (*struct{ Body bundleList }, error) {
 		list, err := store.Bundles(ctx)
 		return &struct{ Body bundleList }{bundleList{append([]sup.BundleInfo{}, list...)}}, err
 	}))
 	register(a, huma.Operation{
-		Method: http.MethodPost, Path: all, OperationID: "upload-bundle", Summary: "Upload a bundle", Tags: tags, Responses: refuses(storing),
+		Method: http.MethodPost, Path: all, OperationID: "upload-bundle", Summary: "Upload a bundle",
+		Tags: tags, Responses: refuses(storing),
 		Description: "The body is a tar archive, optionally compressed with zstd or gzip, with up to 4 GiB of files. Returns once " +
 			"a majority of the servers has stored it. Uploading the same contents again returns the same digest.",
 	}, withCapability(a, func(ctx context.Context, store bundleStore, in *uploadBundle) (*info, error) {
@@ -118,7 +122,8 @@ func (a *api) bundleRoutes() {
 	}))
 	a.streamBody(all)
 	register(a, huma.Operation{
-		Method: http.MethodPost, Path: one + "/renew", OperationID: "renew-bundle", Summary: "Renew a bundle without uploading it", Tags: tags,
+		Method: http.MethodPost, Path: one + "/renew", OperationID: "renew-bundle",
+		Summary: "Renew a bundle without uploading it", Tags: tags,
 		Description: "Checks that a majority of the servers has the bundle, and keeps it for another hour even if nothing uses it. " +
 			"After not_retained or node_unreachable, upload it instead.",
 		Responses: refuses(storing, sup.CodeNotRetained),
@@ -128,7 +133,8 @@ func (a *api) bundleRoutes() {
 	}))
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: one, OperationID: "download-bundle", Summary: "Download a bundle's archive", Tags: tags,
-		Metadata: map[string]any{needs: Operator, audited: auditAlways}, Responses: refuses(asking, sup.CodeOlderNodes, sup.CodeNotRetained, sup.CodeNodeUnreachable),
+		Metadata:  map[string]any{needs: Operator, audited: auditAlways},
+		Responses: refuses(asking, sup.CodeOlderNodes, sup.CodeNotRetained, sup.CodeNodeUnreachable),
 	}, withCapability(a, a.downloadBundle))
 	register(a, huma.Operation{
 		Method: http.MethodDelete, Path: one, OperationID: "delete-bundle", Summary: "Delete a bundle from every node", Tags: tags,
@@ -153,7 +159,9 @@ func (a *api) downloadBundle(ctx context.Context, store bundleStore, in *oneBund
 		if info, err := f.Stat(); err == nil {
 			w.Header().Set("Content-Length", strconv.FormatInt(info.Size(), 10))
 		}
-		if _, err := io.Copy(&deadlineWriter{w: w, control: http.NewResponseController(w), writeTimeout: a.followers.writeTimeout}, f); err != nil {
+		if _, err := io.Copy(&deadlineWriter{
+			w: w, control: http.NewResponseController(w), writeTimeout: a.followers.writeTimeout,
+		}, f); err != nil {
 			panic(http.ErrAbortHandler) // abort, so that the client sees a truncated response
 		}
 	}}, nil

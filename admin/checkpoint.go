@@ -39,7 +39,8 @@ type checkpoint struct {
 func (a *api) checkpointRoutes() {
 	path, tags := "/v1/supervisors/{sup}/children/{child}/checkpoint", []string{"children"}
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: path, OperationID: "get-checkpoint", Summary: "Get a child's checkpoint", Tags: tags, Metadata: map[string]any{needs: Operator, audited: auditAlways},
+		Method: http.MethodGet, Path: path, OperationID: "get-checkpoint", Summary: "Get a child's checkpoint",
+		Tags: tags, Metadata: map[string]any{needs: Operator, audited: auditAlways},
 		Description: "Returns the bytes that the child saved; a Go behavior saves JSON. Returns 204 if there is no checkpoint.",
 		Responses:   refuses(asking, sup.CodeSupervisorNotFound, sup.CodeChildNotFound),
 	}, func(ctx context.Context, in *getChild) (*checkpoint, error) {
@@ -56,7 +57,8 @@ func (a *api) checkpointRoutes() {
 	a.huma.OpenAPI().Paths[path].Get.Responses["204"] = &huma.Response{Description: "No checkpoint"}
 	changes := refuses(changing, sup.CodeNotAnActor, sup.CodeSupervisorNotFound, sup.CodeChildNotFound)
 	register(a, huma.Operation{
-		Method: http.MethodPut, Path: path, OperationID: "put-checkpoint", Summary: "Replace a child's checkpoint", Tags: tags, DefaultStatus: http.StatusNoContent,
+		Method: http.MethodPut, Path: path, OperationID: "put-checkpoint", Summary: "Replace a child's checkpoint",
+		Tags: tags, DefaultStatus: http.StatusNoContent,
 		Description: fmt.Sprintf("Stores the body, up to %d bytes, for the child's next start. A running child is not notified and "+
 			"may overwrite it.", fsm.MaxCheckpoint), Responses: changes,
 	}, func(ctx context.Context, in *putCheckpoint) (*struct{}, error) {
@@ -64,7 +66,8 @@ func (a *api) checkpointRoutes() {
 	})
 	a.huma.OpenAPI().Paths[path].Put.RequestBody.Required = false // an empty checkpoint is valid
 	register(a, huma.Operation{
-		Method: http.MethodDelete, Path: path, OperationID: "delete-checkpoint", Summary: "Delete a child's checkpoint", Tags: tags, DefaultStatus: http.StatusNoContent,
+		Method: http.MethodDelete, Path: path, OperationID: "delete-checkpoint",
+		Summary: "Delete a child's checkpoint", Tags: tags, DefaultStatus: http.StatusNoContent,
 		Responses: changes,
 	}, func(ctx context.Context, in *deleteCheckpoint) (*struct{}, error) {
 		return a.saveCheckpoint(ctx, in.Writing, in.OneChild, nil)
@@ -92,7 +95,10 @@ func readOctets(w http.ResponseWriter, r *http.Request, held *reservation) *sup.
 	}
 	if len(body) > fsm.MaxCheckpoint {
 		w.Header().Set("Connection", "close")
-		return &sup.Problem{Code: sup.CodePayloadTooLarge, Bound: fsm.MaxCheckpoint, Detail: fmt.Sprintf("the body exceeds %d bytes", fsm.MaxCheckpoint)}
+		return &sup.Problem{
+			Code: sup.CodePayloadTooLarge, Bound: fsm.MaxCheckpoint,
+			Detail: fmt.Sprintf("the body exceeds %d bytes", fsm.MaxCheckpoint),
+		}
 	}
 	_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
 	r.Body = io.NopCloser(bytes.NewReader(body))

@@ -81,12 +81,15 @@ func (a *api) childRoutes() {
 	a.activateRoutes()
 	tags := []string{"children"}
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/supervisors/{sup}/children", OperationID: "list-children", Responses: refuses(asking, sup.CodeSupervisorNotFound), Summary: "List a supervisor's children in start order", Tags: tags,
+		Method: http.MethodGet, Path: "/v1/supervisors/{sup}/children", OperationID: "list-children",
+		Responses: refuses(asking, sup.CodeSupervisorNotFound),
+		Summary:   "List a supervisor's children in start order", Tags: tags,
 	}, func(ctx context.Context, in *listChildren) (*read[childList], error) {
 		return a.listChildren(ctx, in.Reading, in.Supervisor, in.Choosing)
 	})
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/children", OperationID: "list-all-children", Responses: refuses(asking), Summary: "List the children of all supervisors", Tags: tags,
+		Method: http.MethodGet, Path: "/v1/children", OperationID: "list-all-children", Responses: refuses(asking),
+		Summary: "List the children of all supervisors", Tags: tags,
 		Description: "Ordered by supervisor creation, then by start order.",
 	}, func(ctx context.Context, in *struct {
 		Reading
@@ -95,12 +98,17 @@ func (a *api) childRoutes() {
 		return a.listChildren(ctx, in.Reading, "", in.Choosing)
 	})
 	register(a, huma.Operation{
-		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children", OperationID: "start-child", Responses: refuses(changing, stopped, placing, sup.CodeDuplicateChild, sup.CodeNameTaken, sup.CodeWrongStrategy, sup.CodeStopPending, sup.CodeSupervisorNotFound, sup.CodeChildNotFound), Summary: "Start a child", Tags: tags,
+		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children", OperationID: "start-child",
+		Responses: refuses(changing, stopped, placing, sup.CodeDuplicateChild, sup.CodeNameTaken,
+			sup.CodeWrongStrategy, sup.CodeStopPending, sup.CodeSupervisorNotFound, sup.CodeChildNotFound),
+		Summary: "Start a child", Tags: tags,
 		Description:   `The body is a child spec, or {"args": […]} for simple_one_for_one. Returns when the child has started.`,
 		DefaultStatus: http.StatusCreated,
 	}, a.startChild)
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/supervisors/{sup}/children/{child}", OperationID: "get-child", Responses: refuses(asking, sup.CodeSupervisorNotFound, sup.CodeChildNotFound), Summary: "Get a child", Tags: tags,
+		Method: http.MethodGet, Path: "/v1/supervisors/{sup}/children/{child}", OperationID: "get-child",
+		Responses: refuses(asking, sup.CodeSupervisorNotFound, sup.CodeChildNotFound),
+		Summary:   "Get a child", Tags: tags,
 	}, func(ctx context.Context, in *getChild) (*read[sup.ChildInfo], error) {
 		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QueryChild, Supervisor: in.Supervisor, Child: in.Child})
 		if err != nil {
@@ -109,14 +117,19 @@ func (a *api) childRoutes() {
 		return answered(ans, childView(*ans.Child)), nil
 	})
 	register(a, huma.Operation{
-		Method: http.MethodDelete, Path: "/v1/supervisors/{sup}/children/{child}", OperationID: "terminate-child", Responses: refuses(changing, stopped, sup.CodeStopPending, sup.CodeSupervisorNotFound, sup.CodeChildNotFound), Summary: "Terminate and remove a child", Tags: tags,
-		Description: "Deletes the child's spec, names and checkpoint, and the keys that are retained at its path. Returns when the child has stopped.", DefaultStatus: http.StatusNoContent,
+		Method: http.MethodDelete, Path: "/v1/supervisors/{sup}/children/{child}", OperationID: "terminate-child",
+		Responses: refuses(changing, stopped, sup.CodeStopPending, sup.CodeSupervisorNotFound, sup.CodeChildNotFound),
+		Summary:   "Terminate and remove a child", Tags: tags,
+		Description:   "Deletes the child's spec, names and checkpoint, and the keys that are retained at its path. Returns when the child has stopped.",
+		DefaultStatus: http.StatusNoContent,
 	}, func(ctx context.Context, in *stopOneChild) (*terminateResponse, error) {
 		done, err := a.node.Do(ctx, fsm.Command{TerminateChild: &fsm.TerminateChild{Key: in.key(), Now: in.Now}}, in.IdempotencyKey)
 		return &terminateResponse{orphanNodes(done)}, err
 	})
 	register(a, huma.Operation{
-		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children/{child}/restart", OperationID: "restart-child", Responses: refuses(changing, stopped, placing, sup.CodeStopPending, sup.CodeSupervisorNotFound, sup.CodeChildNotFound), Summary: "Restart a child", Tags: tags,
+		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children/{child}/restart", OperationID: "restart-child",
+		Responses: refuses(changing, stopped, placing, sup.CodeStopPending, sup.CodeSupervisorNotFound,
+			sup.CodeChildNotFound), Summary: "Restart a child", Tags: tags,
 		Description: "Does not count toward the restart intensity. Returns when the child is running.",
 	}, func(ctx context.Context, in *stopOneChild) (*struct{ Body sup.ChildInfo }, error) {
 		done, err := a.node.Do(ctx, fsm.Command{RestartChild: &fsm.RestartChild{Key: in.key(), Now: in.Now}}, in.IdempotencyKey)
@@ -126,7 +139,9 @@ func (a *api) childRoutes() {
 		return &struct{ Body sup.ChildInfo }{a.childAfter(ctx, done, in.key(), sup.ChildInfo{Status: sup.StatusRunning})}, nil
 	})
 	register(a, huma.Operation{
-		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children/{child}/stop", OperationID: "stop-child", Responses: refuses(changing, stopped, sup.CodeStopPending, sup.CodeSupervisorNotFound, sup.CodeChildNotFound), Summary: "Stop a child without removing it", Tags: tags,
+		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children/{child}/stop", OperationID: "stop-child",
+		Responses: refuses(changing, stopped, sup.CodeStopPending, sup.CodeSupervisorNotFound, sup.CodeChildNotFound),
+		Summary:   "Stop a child without removing it", Tags: tags,
 		Description: "The child stays stopped until it is restarted, its spec is changed by an apply, or its " +
 			"supervisor restarts. Returns when the child has stopped.",
 	}, func(ctx context.Context, in *stopOneChild) (*stopResponse[sup.ChildInfo], error) {
@@ -141,9 +156,12 @@ func (a *api) childRoutes() {
 		return &stopResponse[sup.ChildInfo]{orphanNodes(done), child}, nil
 	})
 	register(a, huma.Operation{
-		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children/{child}/signal", OperationID: "signal-child", Summary: "Send a signal to a command", Tags: tags,
-		Responses:   refuses(asking, sup.CodeNotRunning, sup.CodeNodeUnreachable, sup.CodeOutcomeUnknown, sup.CodeIdempotencyKeyReused, sup.CodeOlderNodes, sup.CodeSupervisorNotFound, sup.CodeChildNotFound),
-		Description: "Signals the command's main process. An exit caused by the signal is handled like any other exit.", DefaultStatus: http.StatusNoContent,
+		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children/{child}/signal",
+		OperationID: "signal-child", Summary: "Send a signal to a command", Tags: tags,
+		Responses: refuses(asking, sup.CodeNotRunning, sup.CodeNodeUnreachable, sup.CodeOutcomeUnknown,
+			sup.CodeIdempotencyKeyReused, sup.CodeOlderNodes, sup.CodeSupervisorNotFound, sup.CodeChildNotFound),
+		Description:   "Signals the command's main process. An exit caused by the signal is handled like any other exit.",
+		DefaultStatus: http.StatusNoContent,
 	}, withCapability(a, func(ctx context.Context, n signaler, in *signalChild) (*struct{}, error) {
 		endValidation(ctx)
 		return nil, n.SignalChild(node.WithIdempotencyKey(ctx, in.IdempotencyKey), in.key(), in.Body.Signal)
@@ -237,7 +255,8 @@ func (a *api) childAfter(ctx context.Context, done fsm.Outcome, key sup.Key, kno
 // fromTemplate fills in a simple_one_for_one child's fields from its template (S34).
 func fromTemplate(known sup.ChildInfo, t sup.ChildSpec) sup.ChildInfo {
 	made := t.Shown()
-	made.Status, made.Supervisor, made.Node, made.Incarnation, made.ID = known.Status, known.Supervisor, known.Node, known.Incarnation, known.ID
+	made.Status, made.Supervisor, made.Node, made.Incarnation, made.ID =
+		known.Status, known.Supervisor, known.Node, known.Incarnation, known.ID
 	made.Args = append(made.Args, known.Args...)
 	if made.Selector == nil {
 		made.Selector = known.Selector

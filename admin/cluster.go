@@ -13,7 +13,8 @@ import (
 
 func (a *api) clusterRoutes() {
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/cluster", OperationID: "get-cluster", Responses: refuses(asking), Summary: "Get the cluster's ID, version and settings", Tags: []string{"cluster"},
+		Method: http.MethodGet, Path: "/v1/cluster", OperationID: "get-cluster", Responses: refuses(asking),
+		Summary: "Get the cluster's ID, version and settings", Tags: []string{"cluster"},
 	}, func(ctx context.Context, in *struct{ Reading }) (*read[sup.ClusterInfo], error) {
 		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QueryCluster})
 		if err != nil {
@@ -22,20 +23,24 @@ func (a *api) clusterRoutes() {
 		return answered(ans, *ans.Cluster), nil
 	})
 	register(a, huma.Operation{
-		Method: http.MethodPatch, Path: "/v1/cluster", OperationID: "set-cluster", Responses: refuses(changing), Summary: "Change cluster settings", Tags: []string{"cluster"},
+		Method: http.MethodPatch, Path: "/v1/cluster", OperationID: "set-cluster", Responses: refuses(changing),
+		Summary: "Change cluster settings", Tags: []string{"cluster"},
 		Description: "Omitted settings are unchanged. Settings apply to all nodes and override their config files. A " +
 			"lease_ttl too short for a running server's election timeout is rejected. The error's `reasons` then " +
 			"names the servers: restart each with POST /v1/nodes/{node}/restart?lease_ttl=VALUE, and retry.",
 		Metadata: map[string]any{needs: Admin},
 	}, a.setCluster)
 	register(a, huma.Operation{
-		Method: http.MethodPost, Path: "/v1/cluster/upgrade", OperationID: "upgrade-cluster", Responses: refuses(changing), Summary: "Finalize a cluster upgrade", Tags: []string{"cluster"},
+		Method: http.MethodPost, Path: "/v1/cluster/upgrade", OperationID: "upgrade-cluster",
+		Responses: refuses(changing), Summary: "Finalize a cluster upgrade", Tags: []string{"cluster"},
 		Description: "Permanently raises the cluster version to the latest that this node supports. Nodes cannot be " +
 			"downgraded afterwards. Fails with older_nodes if any server or live agent does not support that " +
 			"version.",
 		Metadata: map[string]any{needs: Admin},
 	}, func(ctx context.Context, in *upgradeCluster) (*struct{ Body sup.ClusterInfo }, error) {
-		done, err := a.node.Do(ctx, fsm.Command{Upgrade: &fsm.Upgrade{Version: format.Version, ExpandSecrets: in.ExpandSecrets}}, in.IdempotencyKey)
+		done, err := a.node.Do(ctx, fsm.Command{
+			Upgrade: &fsm.Upgrade{Version: format.Version, ExpandSecrets: in.ExpandSecrets},
+		}, in.IdempotencyKey)
 		if err != nil {
 			return nil, err
 		}
@@ -119,7 +124,8 @@ func (s settings) command() (*fsm.Set, error) {
 		}
 	}
 	if *set == (fsm.Set{}) {
-		return nil, invalidAt("body", "specify at least one of lease_ttl, heartbeat_interval, fast_failover, event_history and retained_bytes")
+		return nil, invalidAt("body",
+			"specify at least one of lease_ttl, heartbeat_interval, fast_failover, event_history and retained_bytes")
 	}
 	return set, nil
 }

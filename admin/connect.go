@@ -36,9 +36,11 @@ func (a *api) connectRoutes() {
 	const words = "Upgrades the connection (101) to a tunnel to a TCP port of the command, on any node. " +
 		"For a replica set, each connection goes to a ready replica. `supnode forward` uses this route."
 	describe := func(path, id, whose string, codes ...any) huma.Operation {
-		responses := refuses(append(codes, asking, stopped, sup.CodeNotRunning, sup.CodeNotListening, sup.CodeNodeUnreachable, sup.CodeOlderNodes, sup.CodeSupervisorNotFound, sup.CodeChildNotFound)...)
+		responses := refuses(append(codes, asking, stopped, sup.CodeNotRunning, sup.CodeNotListening,
+			sup.CodeNodeUnreachable, sup.CodeOlderNodes, sup.CodeSupervisorNotFound, sup.CodeChildNotFound)...)
 		responses["101"] = &huma.Response{Description: "Switching Protocols"}
-		return huma.Operation{Method: http.MethodPost, Path: path + "/connect", OperationID: id, Summary: "Connect to a port of " + whose, Tags: []string{"children"}, Description: words,
+		return huma.Operation{Method: http.MethodPost, Path: path + "/connect", OperationID: id,
+			Summary: "Connect to a port of " + whose, Tags: []string{"children"}, Description: words,
 			Responses: responses, DefaultStatus: http.StatusSwitchingProtocols}
 	}
 	register(a, describe("/v1/supervisors/{sup}/children/{child}", "connect-child", "a command"), func(ctx context.Context, in *struct {
@@ -47,7 +49,8 @@ func (a *api) connectRoutes() {
 	}) (*huma.StreamResponse, error) {
 		return a.connect(ctx, in.Connecting, in.key(), "")
 	})
-	register(a, describe("/v1/names/{name}", "connect-name", "the command that has a global name", sup.CodeNameNotFound), func(ctx context.Context, in *struct {
+	register(a, describe("/v1/names/{name}", "connect-name", "the command that has a global name",
+		sup.CodeNameNotFound), func(ctx context.Context, in *struct {
 		OneName
 		Connecting
 	}) (*huma.StreamResponse, error) {
@@ -57,18 +60,24 @@ func (a *api) connectRoutes() {
 }
 
 func (a *api) connect(ctx context.Context, in Connecting, k sup.Key, name string) (*huma.StreamResponse, error) {
-	return a.switchTo(ctx, in.Upgrade, []string{TunnelProtocol, mux.Protocol}, func() (tunnel, error) { return a.openTunnel(ctx, in, k, name) })
+	return a.switchTo(ctx, in.Upgrade, []string{TunnelProtocol, mux.Protocol}, func() (tunnel, error) {
+		return a.openTunnel(ctx, in, k, name)
+	})
 }
 
 // switchTo upgrades a request to protocol, which must be among offered, and serves the tunnel of open.
 func (a *api) switchTo(ctx context.Context, protocol string, offered []string, open func() (tunnel, error)) (*huma.StreamResponse, error) {
 	if !slices.Contains(offered, protocol) {
-		return nil, invalidAt("header.Upgrade", "missing Connection: Upgrade and Upgrade: %s; a reverse proxy must pass both headers on", offered[0])
+		return nil, invalidAt("header.Upgrade",
+			"missing Connection: Upgrade and Upgrade: %s; a reverse proxy must pass both headers on", offered[0])
 	}
 	select {
 	case a.tunnels <- struct{}{}:
 	default:
-		return nil, &sup.Problem{Code: sup.CodeBusy, Bound: int64(cap(a.tunnels)), Detail: fmt.Sprintf("this node has reached its limit of %d tunnels", cap(a.tunnels))}
+		return nil, &sup.Problem{
+			Code: sup.CodeBusy, Bound: int64(cap(a.tunnels)),
+			Detail: fmt.Sprintf("this node has reached its limit of %d tunnels", cap(a.tunnels)),
+		}
 	}
 	to, err := open()
 	if err != nil {

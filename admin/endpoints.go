@@ -95,9 +95,11 @@ func (a *api) endpoints(ctx context.Context, in *listEndpoints) ([]sup.Endpoint,
 			return nil, err
 		}
 		for _, c := range page.Children {
-			if c.Port != 0 && (in.Supervisor == "" || c.Supervisor == in.Supervisor) && (in.Child == "" || c.ID == in.Child || c.ReplicaOf == in.Child) {
+			if c.Port != 0 && (in.Supervisor == "" || c.Supervisor == in.Supervisor) &&
+				(in.Child == "" || c.ID == in.Child || c.ReplicaOf == in.Child) {
 				endpoints = append(endpoints, sup.Endpoint{
-					Supervisor: c.Supervisor, Child: c.ID, ReplicaOf: c.ReplicaOf, Node: c.Node, Port: c.Port, Ready: c.Unready == "", Labels: c.Labels,
+					Supervisor: c.Supervisor, Child: c.ID, ReplicaOf: c.ReplicaOf, Node: c.Node,
+					Port: c.Port, Ready: c.Unready == "", Labels: c.Labels,
 				})
 			}
 		}

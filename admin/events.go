@@ -59,7 +59,9 @@ func (a *api) eventRoutes() {
 		}
 		return answered(ans, list), nil
 	})
-	a.huma.OpenAPI().Paths["/v1/events"].Get.Responses["200"].Content["text/event-stream"] = &huma.MediaType{Schema: &huma.Schema{Type: huma.TypeString}}
+	a.huma.OpenAPI().Paths["/v1/events"].Get.Responses["200"].Content["text/event-stream"] = &huma.MediaType{
+		Schema: &huma.Schema{Type: huma.TypeString},
+	}
 }
 
 // streamInstead serves requests for server-sent events.

@@ -23,10 +23,12 @@ type consoleOpener interface {
 
 // execRoute registers the route that supnode exec uses.
 func (a *api) execRoute() {
-	responses := refuses(asking, stopped, sup.CodeNotRunning, sup.CodeNodeUnreachable, sup.CodeOlderNodes, sup.CodeSupervisorNotFound, sup.CodeChildNotFound)
+	responses := refuses(asking, stopped, sup.CodeNotRunning, sup.CodeNodeUnreachable,
+		sup.CodeOlderNodes, sup.CodeSupervisorNotFound, sup.CodeChildNotFound)
 	responses["101"] = &huma.Response{Description: "Switching Protocols"}
 	register(a, huma.Operation{
-		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children/{child}/exec", OperationID: "exec-child", Summary: "Run a program beside a command", Tags: []string{"children"},
+		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children/{child}/exec", OperationID: "exec-child",
+		Summary: "Run a program beside a command", Tags: []string{"children"},
 		Description: "Upgrades the connection (101) to the standard streams of a program that runs in the command's context, on any node. " +
 			"For a replica set, it chooses the first ready replica. `supnode exec` uses this route.",
 		Responses: responses, DefaultStatus: http.StatusSwitchingProtocols,

@@ -26,8 +26,9 @@ func (a *api) failedOutputRoute() {
 		Summary: "Read the end of a command's last failed run", Tags: []string{"children"},
 		Description: "The credentials of that run are masked. A node remembers the last 128 commands that have failed since it " +
 			"started. Requires the operator role.",
-		Metadata:  map[string]any{needs: Operator},
-		Responses: refuses(asking, sup.CodeSupervisorNotFound, sup.CodeChildNotFound, sup.CodeNodeNotFound, sup.CodeNodeUnreachable, sup.CodeOlderNodes),
+		Metadata: map[string]any{needs: Operator},
+		Responses: refuses(asking, sup.CodeSupervisorNotFound, sup.CodeChildNotFound,
+			sup.CodeNodeNotFound, sup.CodeNodeUnreachable, sup.CodeOlderNodes),
 	}, a.readFailedOutput)
 }
 

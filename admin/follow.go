@@ -54,7 +54,10 @@ func (f *followers) enter() *sup.Problem {
 	case f.places <- struct{}{}:
 		return nil
 	default:
-		return &sup.Problem{Code: sup.CodeBusy, Bound: MaxFollowers, Detail: fmt.Sprintf("this node is already serving %d streams", MaxFollowers)}
+		return &sup.Problem{
+			Code: sup.CodeBusy, Bound: MaxFollowers,
+			Detail: fmt.Sprintf("this node is already serving %d streams", MaxFollowers),
+		}
 	}
 }
 

@@ -223,7 +223,8 @@ func ownName(host string) bool {
 	if h, _, err := net.SplitHostPort(host); err == nil {
 		host = h
 	}
-	if _, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil || host == "" || host == "localhost" || strings.HasSuffix(host, ".localhost") {
+	if _, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil || host == "" ||
+		host == "localhost" || strings.HasSuffix(host, ".localhost") {
 		return true
 	}
 	own, err := os.Hostname()
@@ -237,7 +238,9 @@ func (g *gate) refuse(w http.ResponseWriter, r *http.Request) {
 	if answer.status == http.StatusMethodNotAllowed {
 		allow := answer.header.Get("Allow")
 		w.Header().Set("Allow", allow)
-		writeProblem(w, &sup.Problem{Code: codeMethodNotAllowed, Detail: fmt.Sprintf("%s supports %s, not %s", r.URL.Path, allow, r.Method)})
+		writeProblem(w, &sup.Problem{
+			Code: codeMethodNotAllowed, Detail: fmt.Sprintf("%s supports %s, not %s", r.URL.Path, allow, r.Method),
+		})
 		return
 	}
 	writeProblem(w, &sup.Problem{Code: codeNotFound, Detail: fmt.Sprintf("unknown path %s; see /openapi.json", r.URL.Path)})

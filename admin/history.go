@@ -100,13 +100,15 @@ func (a *api) historyRoutes() {
 		Summary: "Export a manifest",
 		Description: "The current specs include direct children that were added individually. If the replicas of " +
 			"a set differ, the set has the spec of one that matches the last revision.",
-		Responses: refuses(asking, missing, stopped, sup.CodeNotRetained, sup.CodeConflict), Metadata: map[string]any{needs: Operator, audited: auditAlways},
+		Responses: refuses(asking, missing, stopped, sup.CodeNotRetained, sup.CodeConflict),
+		Metadata:  map[string]any{needs: Operator, audited: auditAlways},
 	}, a.exportManifest)
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: path + "/rollback", OperationID: "rollback-supervisor", Tags: tags,
 		Summary:     "Apply an earlier revision",
 		Description: "Behaves like an apply of that revision's manifest, and records a new revision. Warns of each count that it changes.",
-		Responses:   refuses(changing, missing, starting, stopped, placing, sup.CodeWrongStrategy, sup.CodeRolloutCancelled, sup.CodeETagMismatch, sup.CodeConflict),
+		Responses: refuses(changing, missing, starting, stopped, placing, sup.CodeWrongStrategy,
+			sup.CodeRolloutCancelled, sup.CodeETagMismatch, sup.CodeConflict),
 	}, a.rollback)
 }
 
@@ -137,7 +139,8 @@ func (a *api) rollback(ctx context.Context, in *rollback) (*struct{ Body changeL
 		if err != nil {
 			return nil, err
 		}
-		list, err := a.dryRun(ctx, node.Query{Manifest: target, AllowDataLoss: in.AllowDataLoss}, in.etag(), append(warnings, warning.List(warning.Setting, target.WarningsAt(time.Now())...)...))
+		list, err := a.dryRun(ctx, node.Query{Manifest: target, AllowDataLoss: in.AllowDataLoss}, in.etag(),
+			append(warnings, warning.List(warning.Setting, target.WarningsAt(time.Now())...)...))
 		if err == nil {
 			list.Body.refuseMissingBundle()
 		}
@@ -150,7 +153,10 @@ func (a *api) rollback(ctx context.Context, in *rollback) (*struct{ Body changeL
 		warnings = append(warnings, a.volumeWarnings(ctx, target)...)
 	}
 	// Apply decides even if the revision could not be read, because a retry must get its recorded outcome.
-	cmd := &fsm.Rollback{Name: in.Supervisor, Revision: in.Body.Revision, IfMatch: in.etag(), Force: in.Force, AllowDataLoss: in.AllowDataLoss}
+	cmd := &fsm.Rollback{
+		Name: in.Supervisor, Revision: in.Body.Revision, IfMatch: in.etag(),
+		Force: in.Force, AllowDataLoss: in.AllowDataLoss,
+	}
 	done, err := a.node.Do(ctx, fsm.Command{Rollback: cmd}, in.IdempotencyKey)
 	if err == nil && target != nil {
 		warnings = append(warnings, a.drift(ctx, target)...)
@@ -179,8 +185,12 @@ func (a *api) rollbackTarget(ctx context.Context, n sup.Name, revision uint64) (
 		return target.Manifest, nil, nil
 	}
 	warnings, named := warning.List(warning.Count, countChanges(n, current.Manifest, target.Manifest)...), current.Manifest.SecretNames()
-	if slices.ContainsFunc(target.Manifest.SecretNames(), func(name string) bool { return fsm.LooksGenerated(n, name) && !slices.Contains(named, name) }) {
-		warnings = append(warnings, warning.List(warning.Setting, "the revision restores the earlier values of variables and secrets, including passwords")...)
+	if slices.ContainsFunc(target.Manifest.SecretNames(), func(name string) bool {
+		return fsm.LooksGenerated(n, name) && !slices.Contains(named, name)
+	}) {
+		warnings = append(warnings,
+			warning.List(warning.Setting,
+				"the revision restores the earlier values of variables and secrets, including passwords")...)
 	}
 	return target.Manifest, warnings, nil
 }

@@ -67,18 +67,21 @@ func (a *api) logRoutes() {
 		Description: "Returns stdout and stderr from whichever node holds them. Requires the operator role, because " +
 			"logs may contain secrets. With `Accept: application/x-ndjson`, returns records that also report " +
 			"restarts, moves and gaps, with a heartbeat at least every 5 seconds while following.",
-		Metadata:  map[string]any{needs: Operator},
-		Responses: refuses(asking, sup.CodeSupervisorNotFound, sup.CodeChildNotFound, sup.CodeNodeNotFound, sup.CodeNodeUnreachable, sup.CodeConflict),
+		Metadata: map[string]any{needs: Operator},
+		Responses: refuses(asking, sup.CodeSupervisorNotFound, sup.CodeChildNotFound,
+			sup.CodeNodeNotFound, sup.CodeNodeUnreachable, sup.CodeConflict),
 	}, a.readLogs)
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/supervisors/{sup}/logs", OperationID: "list-logs", Summary: "List a supervisor's logs", Tags: []string{"children"},
+		Method: http.MethodGet, Path: "/v1/supervisors/{sup}/logs", OperationID: "list-logs",
+		Summary: "List a supervisor's logs", Tags: []string{"children"},
 		Description: "Searches the reachable nodes, so it works even if no server knows the supervisor. Requires the operator role.",
 		Metadata:    map[string]any{needs: Operator}, Responses: refuses(asking),
 	}, a.listLogs)
 	a.failedOutputRoute()
 	accessPath := "/v1/access-log"
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: accessPath, OperationID: "read-access-log", Summary: "Read the access log of routes", Tags: []string{"children"},
+		Method: http.MethodGet, Path: accessPath, OperationID: "read-access-log",
+		Summary: "Read the access log of routes", Tags: []string{"children"},
 		Description: "Returns a line for each request, from all live nodes in order of time. Requires the operator role. " +
 			"The formats are those of a command's log.",
 		Metadata: map[string]any{needs: Operator}, Responses: refuses(asking, sup.CodeNodeNotFound),
@@ -111,7 +114,9 @@ func (a *api) readAccessLog(ctx context.Context, in *readAccessLog) (*huma.Strea
 	if _, nested := in.Supervisor.Parent(); nested || in.Supervisor != "" && !in.Supervisor.Valid() {
 		return nil, sup.InvalidSpec([]sup.FieldError{{Location: "query.supervisor", Message: "use the name of a top-level supervisor"}})
 	}
-	return a.streamLog(ctx, node.LogQuery{Access: true, Supervisor: in.Supervisor, Node: in.Node, Lines: in.Lines, After: in.After, Follow: in.Follow})
+	return a.streamLog(ctx, node.LogQuery{
+		Access: true, Supervisor: in.Supervisor, Node: in.Node, Lines: in.Lines, After: in.After, Follow: in.Follow,
+	})
 }
 
 func (a *api) readLogs(ctx context.Context, in *readLogs) (*huma.StreamResponse, error) {

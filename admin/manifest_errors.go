@@ -80,8 +80,9 @@ var dependents = map[string]string{
 	"bundle": "command dir args liveness ready volumes writable", "files": "command dir args liveness ready volumes",
 	"port": "liveness ready publish container_port labels aliases", "restart": "ready", "init_timeout": "ready",
 	"strategy": "child_template max_children", "on_disconnect": "replace_after", "user": "group",
-	"network": "container_port aliases liveness ready publish", "publish": "aliases liveness ready", "container_port": "liveness ready publish",
-	"healthcheck": "*", "recheck": "failures", "initial": "max",
+	"network": "container_port aliases liveness ready publish", "publish": "aliases liveness ready",
+	"container_port": "liveness ready publish",
+	"healthcheck":    "*", "recheck": "failures", "initial": "max",
 }
 
 // followsFrom returns a function that reports whether an error may be due only to the lack of the value

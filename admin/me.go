@@ -16,7 +16,8 @@ type access struct {
 
 func (a *api) meRoutes() {
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/me", OperationID: "me", Responses: refuses(asking), Summary: "Get the client's role", Tags: []string{"operations"},
+		Method: http.MethodGet, Path: "/v1/me", OperationID: "me", Responses: refuses(asking),
+		Summary: "Get the client's role", Tags: []string{"operations"},
 	}, func(ctx context.Context, _ *struct{ Patience }) (*struct{ Body access }, error) {
 		return &struct{ Body access }{a.accessOf(ctx)}, nil
 	})

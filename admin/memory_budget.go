@@ -38,7 +38,10 @@ func (s *reservation) take(bytes int) *sup.Problem {
 	n := int64(bytes)
 	if held := s.of.held.Add(n); held > maxLoad && held > n { // a lone request may exceed the budget
 		s.of.held.Add(-n)
-		return &sup.Problem{Code: sup.CodeBusy, Bound: maxLoad, Detail: fmt.Sprintf("requests in progress on this node already use %d MiB of memory", maxLoad>>20)}
+		return &sup.Problem{
+			Code: sup.CodeBusy, Bound: maxLoad,
+			Detail: fmt.Sprintf("requests in progress on this node already use %d MiB of memory", maxLoad>>20),
+		}
 	}
 	s.bytes += n
 	return nil

@@ -59,12 +59,16 @@ type reply struct {
 }
 
 // delivering lists the error codes of message delivery.
-var delivering = []sup.Code{sup.CodeNoLeader, sup.CodeSupervisorNotFound, sup.CodeChildNotFound, sup.CodeNotAnActor, sup.CodeCallFailed, sup.CodeOutcomeUnknown, sup.CodeIdempotencyKeyReused}
+var delivering = []sup.Code{
+	sup.CodeNoLeader, sup.CodeSupervisorNotFound, sup.CodeChildNotFound, sup.CodeNotAnActor,
+	sup.CodeCallFailed, sup.CodeOutcomeUnknown, sup.CodeIdempotencyKeyReused,
+}
 
 func (a *api) messageRoutes() {
 	tags := []string{"messages"}
 	register(a, huma.Operation{
-		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children/{child}/call", OperationID: "call-child", Summary: "Call an actor child", Tags: tags,
+		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children/{child}/call",
+		OperationID: "call-child", Summary: "Call an actor child", Tags: tags,
 		Metadata:  map[string]any{audited: auditTokens},
 		Responses: refuses(delivering, stopped, sup.CodeCallTimeout),
 		Description: "Waits for the child to start and reply. A call is delivered at most once; after call_timeout or " +
@@ -74,10 +78,12 @@ func (a *api) messageRoutes() {
 			"as does a call whose node was lost before it recorded the result.",
 	}, a.call)
 	register(a, huma.Operation{
-		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children/{child}/cast", OperationID: "cast-to-child", Summary: "Cast to an actor child", Tags: tags,
-		Metadata:    map[string]any{audited: auditTokens},
-		Responses:   refuses(delivering, stopped),
-		Description: "Returns when the message is queued. Casts that share an Idempotency-Key queue one message.", DefaultStatus: http.StatusAccepted,
+		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children/{child}/cast",
+		OperationID: "cast-to-child", Summary: "Cast to an actor child", Tags: tags,
+		Metadata:      map[string]any{audited: auditTokens},
+		Responses:     refuses(delivering, stopped),
+		Description:   "Returns when the message is queued. Casts that share an Idempotency-Key queue one message.",
+		DefaultStatus: http.StatusAccepted,
 	}, a.cast)
 }
 
@@ -95,7 +101,8 @@ func (a *api) call(ctx context.Context, in *call) (*struct{ Body reply }, error)
 		return nil, invalidAt("timeout", "invalid timeout %s: expected a positive duration up to %s, such as 5s", timeout, MaxTimeout)
 	}
 	endValidation(ctx)
-	answer, err := a.node.CallChild(ctx, in.key(), in.Body.incoming(in.Body.Type, in.Trace, in.Body.Value), time.Duration(timeout), in.IdempotencyKey)
+	answer, err := a.node.CallChild(ctx, in.key(), in.Body.incoming(in.Body.Type, in.Trace, in.Body.Value),
+		time.Duration(timeout), in.IdempotencyKey)
 	if err != nil {
 		return nil, err
 	}

@@ -32,7 +32,9 @@ func newMetrics(server *Server) *metrics {
 	m.registry.MustRegister(m.requests, m.seconds, m.inFlight)
 	for _, c := range server.Certificates() {
 		m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: reload.Metric, Help: reload.MetricHelp,
-			ConstLabels: prometheus.Labels{reload.MetricLabel: c.Field}}, func() float64 { return float64(server.Certificates()[0].Until.Unix()) }))
+			ConstLabels: prometheus.Labels{reload.MetricLabel: c.Field}}, func() float64 {
+			return float64(server.Certificates()[0].Until.Unix())
+		}))
 	}
 	return m
 }

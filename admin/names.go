@@ -38,7 +38,8 @@ type deleteName struct {
 func (a *api) nameRoutes() {
 	path, tags := "/v1/names/{name}", []string{"names"}
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/names", OperationID: "list-names", Responses: refuses(asking), Summary: "List global names", Tags: tags,
+		Method: http.MethodGet, Path: "/v1/names", OperationID: "list-names",
+		Responses: refuses(asking), Summary: "List global names", Tags: tags,
 	}, func(ctx context.Context, in *struct {
 		Reading
 		Limit int    `query:"limit" minimum:"1" maximum:"1000" default:"1000"`
@@ -48,7 +49,8 @@ func (a *api) nameRoutes() {
 		return answered(ans, nameList{append([]sup.NameInfo{}, ans.Names...), ans.Next}), err
 	})
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: path, OperationID: "get-name", Responses: refuses(asking, sup.CodeNameNotFound), Summary: "Resolve a global name", Tags: tags,
+		Method: http.MethodGet, Path: path, OperationID: "get-name", Responses: refuses(asking, sup.CodeNameNotFound),
+		Summary: "Resolve a global name", Tags: tags,
 	}, func(ctx context.Context, in *struct {
 		Reading
 		OneName
@@ -65,7 +67,9 @@ func (a *api) nameRoutes() {
 		Description: "Fails with name_taken if another child has the name. The name is removed with the child, or by " +
 			"applying a manifest that omits it.",
 	}, func(ctx context.Context, in *putName) (*struct{ Body sup.NameInfo }, error) {
-		done, err := a.setName(ctx, in.Writing, fsm.SetName{Name: in.Name, Key: sup.Key{Supervisor: in.Body.Supervisor, Child: in.Body.Child}})
+		done, err := a.setName(ctx, in.Writing, fsm.SetName{
+			Name: in.Name, Key: sup.Key{Supervisor: in.Body.Supervisor, Child: in.Body.Child},
+		})
 		if err != nil {
 			return nil, err
 		}
@@ -76,7 +80,8 @@ func (a *api) nameRoutes() {
 		return &struct{ Body sup.NameInfo }{is}, nil
 	})
 	register(a, huma.Operation{
-		Method: http.MethodDelete, Path: path, OperationID: "delete-name", Summary: "Unregister a global name", Tags: tags, DefaultStatus: http.StatusNoContent,
+		Method: http.MethodDelete, Path: path, OperationID: "delete-name", Summary: "Unregister a global name",
+		Tags: tags, DefaultStatus: http.StatusNoContent,
 		Responses: refuses(changing, sup.CodeNameNotFound),
 	}, func(ctx context.Context, in *deleteName) (*struct{}, error) {
 		_, err := a.setName(ctx, in.Writing, fsm.SetName{Name: in.Name})
@@ -87,9 +92,11 @@ func (a *api) nameRoutes() {
 // namedMessageRoutes registers the routes that send messages by global name.
 func (a *api) namedMessageRoutes() {
 	register(a, huma.Operation{
-		Method: http.MethodPost, Path: "/v1/names/{name}/call", OperationID: "call-name", Summary: "Call an actor by name", Tags: []string{"messages"},
-		Metadata:  map[string]any{audited: auditTokens},
-		Responses: refuses(delivering, stopped, sup.CodeCallTimeout, sup.CodeNameNotFound), Description: "Resolves the name, then calls that child.",
+		Method: http.MethodPost, Path: "/v1/names/{name}/call", OperationID: "call-name",
+		Summary: "Call an actor by name", Tags: []string{"messages"},
+		Metadata:    map[string]any{audited: auditTokens},
+		Responses:   refuses(delivering, stopped, sup.CodeCallTimeout, sup.CodeNameNotFound),
+		Description: "Resolves the name, then calls that child.",
 	}, func(ctx context.Context, in *struct {
 		Writing
 		OneName
@@ -103,9 +110,11 @@ func (a *api) namedMessageRoutes() {
 		return a.call(ctx, &call{in.Writing, who, in.Traced, in.Body})
 	})
 	register(a, huma.Operation{
-		Method: http.MethodPost, Path: "/v1/names/{name}/cast", OperationID: "cast-to-name", Summary: "Cast to an actor by name", Tags: []string{"messages"},
-		Metadata:  map[string]any{audited: auditTokens},
-		Responses: refuses(delivering, stopped, sup.CodeNameNotFound), Description: "Resolves the name, then casts to that child.", DefaultStatus: http.StatusAccepted,
+		Method: http.MethodPost, Path: "/v1/names/{name}/cast", OperationID: "cast-to-name",
+		Summary: "Cast to an actor by name", Tags: []string{"messages"},
+		Metadata:    map[string]any{audited: auditTokens},
+		Responses:   refuses(delivering, stopped, sup.CodeNameNotFound),
+		Description: "Resolves the name, then casts to that child.", DefaultStatus: http.StatusAccepted,
 	}, func(ctx context.Context, in *struct {
 		Writing
 		OneName

@@ -18,7 +18,8 @@ func (a *api) nodeRoutes() {
 	a.outageRoutes()
 	a.nodeRestartRoute()
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/nodes", OperationID: "list-nodes", Responses: refuses(asking), Summary: "List nodes", Tags: []string{"nodes"},
+		Method: http.MethodGet, Path: "/v1/nodes", OperationID: "list-nodes", Responses: refuses(asking),
+		Summary: "List nodes", Tags: []string{"nodes"},
 	}, func(ctx context.Context, in *struct{ Reading }) (*read[nodeList], error) {
 		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QueryNodes})
 		if err != nil {
@@ -31,7 +32,8 @@ func (a *api) nodeRoutes() {
 		return answered(ans, list), nil
 	})
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/nodes/{node}", OperationID: "get-node", Responses: refuses(asking, sup.CodeNodeNotFound), Summary: "Get a node", Tags: []string{"nodes"},
+		Method: http.MethodGet, Path: "/v1/nodes/{node}", OperationID: "get-node",
+		Responses: refuses(asking, sup.CodeNodeNotFound), Summary: "Get a node", Tags: []string{"nodes"},
 	}, func(ctx context.Context, in *struct {
 		Reading
 		Node sup.NodeName `path:"node"`
@@ -52,7 +54,8 @@ func (a *api) nodeRoutes() {
 		{"undrain", "Undrain a node", "The node accepts children again. Use rebalance to move children back.", true},
 	} {
 		register(a, huma.Operation{
-			Method: http.MethodPost, Path: "/v1/nodes/{node}/" + op.name, OperationID: op.name + "-node", Responses: refuses(changing, sup.CodeNodeNotFound), Summary: op.summary, Tags: []string{"nodes"},
+			Method: http.MethodPost, Path: "/v1/nodes/{node}/" + op.name, OperationID: op.name + "-node",
+			Responses: refuses(changing, sup.CodeNodeNotFound), Summary: op.summary, Tags: []string{"nodes"},
 			Description: op.description, DefaultStatus: http.StatusAccepted,
 		}, func(ctx context.Context, in *changeNode) (*struct{ Body sup.NodeInfo }, error) {
 			done, err := a.node.Do(ctx, fsm.Command{Drain: &fsm.Drain{Node: in.Node, Undo: op.undo}}, in.IdempotencyKey)
@@ -67,7 +70,9 @@ func (a *api) nodeRoutes() {
 		})
 	}
 	register(a, huma.Operation{
-		Method: http.MethodDelete, Path: "/v1/nodes/{node}", OperationID: "remove-node", Responses: refuses(changing, sup.CodeNodeNotFound, sup.CodeNodeInUse), Summary: "Remove an agent that is down or has left", Tags: []string{"nodes"},
+		Method: http.MethodDelete, Path: "/v1/nodes/{node}", OperationID: "remove-node",
+		Responses: refuses(changing, sup.CodeNodeNotFound, sup.CodeNodeInUse),
+		Summary:   "Remove an agent that is down or has left", Tags: []string{"nodes"},
 		Description:   "Frees the node's name. Fails with node_in_use for servers, for nodes that are up or draining, and for nodes with volumes unless with_volumes is set.",
 		DefaultStatus: http.StatusNoContent, Metadata: map[string]any{needs: Admin},
 	}, func(ctx context.Context, in *struct {
@@ -76,11 +81,14 @@ func (a *api) nodeRoutes() {
 		Revoke      bool         `query:"revoke" doc:"Revoke the node's certificates, even if the node is already removed."`
 		WithVolumes bool         `query:"with_volumes" doc:"Remove the node even if it has the only current copy of a volume."`
 	}) (*struct{}, error) {
-		_, err := a.node.Do(ctx, fsm.Command{ForgetNode: &fsm.ForgetNode{Node: in.Node, Revoke: in.Revoke, WithVolumes: in.WithVolumes}}, in.IdempotencyKey)
+		_, err := a.node.Do(ctx, fsm.Command{
+			ForgetNode: &fsm.ForgetNode{Node: in.Node, Revoke: in.Revoke, WithVolumes: in.WithVolumes},
+		}, in.IdempotencyKey)
 		return nil, err
 	})
 	register(a, huma.Operation{
-		Method: http.MethodPost, Path: "/v1/rebalance", OperationID: "rebalance", Responses: refuses(changing), Summary: "Distribute children evenly across nodes", Tags: []string{"nodes"},
+		Method: http.MethodPost, Path: "/v1/rebalance", OperationID: "rebalance", Responses: refuses(changing),
+		Summary: "Distribute children evenly across nodes", Tags: []string{"nodes"},
 		Description: "Pinned children stay, local_first children return to their home node, and the rest are spread " +
 			"evenly. The moves happen in batches after the response. Repeat the request if more than max " +
 			"moves are needed.",

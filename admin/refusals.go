@@ -14,11 +14,17 @@ import (
 
 // The codes that operations have in common.
 var (
-	anybody  = []sup.Code{sup.CodeInvalidSpec, sup.CodeUnauthorized, sup.CodeForbidden, sup.CodeNotAServer, sup.CodePayloadTooLarge, sup.CodeBusy, codeInternal}
+	anybody = []sup.Code{
+		sup.CodeInvalidSpec, sup.CodeUnauthorized, sup.CodeForbidden, sup.CodeNotAServer,
+		sup.CodePayloadTooLarge, sup.CodeBusy, codeInternal,
+	}
 	asking   = []sup.Code{sup.CodeNoLeader}
 	changing = []sup.Code{sup.CodeNoLeader, sup.CodeOutcomeUnknown, sup.CodeIdempotencyKeyReused, sup.CodeQuotaExceeded, sup.CodeOlderNodes}
 	stopped  = []sup.Code{sup.CodeSupervisorStopped, sup.CodeMaxRestartsExceeded}
-	placing  = []sup.Code{sup.CodeBehaviorNotFound, sup.CodeSelectorNotRegistered, sup.CodeNoAvailableNode, sup.CodeInitFailed, sup.CodeSecretNotFound}
+	placing  = []sup.Code{
+		sup.CodeBehaviorNotFound, sup.CodeSelectorNotRegistered, sup.CodeNoAvailableNode,
+		sup.CodeInitFailed, sup.CodeSecretNotFound,
+	}
 )
 
 // refusalResponses holds the immutable results of refuses by description. A copy for each operation would
@@ -97,7 +103,9 @@ func (a *api) describeRest() {
 		{Path: "/healthz", OperationID: "healthz", Summary: "Liveness check", Security: open,
 			Responses: with(map[string]*huma.Response{"200": plain("OK", "application/json", any)})},
 		{Path: "/readyz", OperationID: "readyz", Summary: "Readiness check", Security: open,
-			Responses: with(map[string]*huma.Response{"200": plain("Ready", "application/json", ready), "503": plain("Not ready", "application/json", ready)})},
+			Responses: with(map[string]*huma.Response{
+				"200": plain("Ready", "application/json", ready), "503": plain("Not ready", "application/json", ready),
+			})},
 		{Path: "/metrics", OperationID: "metrics", Summary: "Prometheus metrics", Security: guarded,
 			Responses: with(map[string]*huma.Response{"200": plain("OK", "text/plain", text)})},
 		{Path: "/openapi.json", OperationID: "openapi", Summary: "OpenAPI document", Security: guarded,

@@ -39,7 +39,10 @@ const keyHeader = "Idempotency-Key"
 
 func routeOf(role Role, api *huma.OpenAPI, at, method string) route {
 	path := api.Paths[at]
-	op := map[string]*huma.Operation{http.MethodGet: path.Get, http.MethodPost: path.Post, http.MethodPut: path.Put, http.MethodPatch: path.Patch, http.MethodDelete: path.Delete}[method]
+	op := map[string]*huma.Operation{
+		http.MethodGet: path.Get, http.MethodPost: path.Post, http.MethodPut: path.Put,
+		http.MethodPatch: path.Patch, http.MethodDelete: path.Delete,
+	}[method]
 	declareTimeout(op, api.Components.Schemas)
 	r := route{role: role, schemas: api.Components.Schemas}
 	if op.RequestBody != nil {
@@ -71,7 +74,8 @@ func (to route) check(r *http.Request) *sup.Problem {
 		at := sup.FieldError{Location: "query." + name}
 		switch {
 		case !slices.Contains(to.query, name):
-			at.Kind, at.Message = sup.UnknownParameter, fmt.Sprintf("unknown parameter %q; valid parameters: %s", name, strings.Join(to.query, ", "))
+			at.Kind, at.Message = sup.UnknownParameter, fmt.Sprintf("unknown parameter %q; valid parameters: %s",
+				name, strings.Join(to.query, ", "))
 		case len(given[name]) > 1:
 			at.Message = fmt.Sprintf("%s is given %d times, but may appear only once", name, len(given[name]))
 		case given.Get(name) == "" && !slices.Contains(to.text, name):
@@ -120,7 +124,10 @@ func unread(w http.ResponseWriter, r *http.Request) *sup.Problem {
 	}
 	var wrong []sup.FieldError
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		wrong = append(wrong, sup.FieldError{Location: name, Kind: sup.UnknownField, Message: fmt.Sprintf("unknown field %q; this operation takes none", name)})
+		wrong = append(wrong, sup.FieldError{
+			Location: name, Kind: sup.UnknownField,
+			Message: fmt.Sprintf("unknown field %q; this operation takes none", name),
+		})
 	}
 	if len(wrong) == 0 {
 		return nil

@@ -56,8 +56,14 @@ func (a *api) scheduleRoutes() {
 		action               sup.ScheduleAction
 		summary, description string
 	}{
-		{sup.ScheduleRun, "Run a scheduled child now", "Returns when the run has begun. Works while paused; fails with conflict during a run."},
-		{sup.SchedulePause, "Pause a schedule", "Cancels a run that is queued or waiting. A running attempt continues, but is not retried."},
+		{
+			sup.ScheduleRun, "Run a scheduled child now",
+			"Returns when the run has begun. Works while paused; fails with conflict during a run.",
+		},
+		{
+			sup.SchedulePause, "Pause a schedule",
+			"Cancels a run that is queued or waiting. A running attempt continues, but is not retried.",
+		},
 		{sup.ScheduleResume, "Resume a schedule", "Times that passed during the pause do not run."},
 		{sup.ScheduleReset, "Reset a schedule to the present", "For use after clocks were ahead. Times that ran early will run again."},
 	} {

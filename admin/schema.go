@@ -121,8 +121,9 @@ func (selectorSchema) Schema(huma.Registry) *huma.Schema {
 	alternatives := []*huma.Schema{
 		oneOf("", selectorkind.Simple...),
 		object(map[string]*huma.Schema{
-			"node":     text(),
-			"fallback": oneOf("The selector to use while the node is unavailable. Without it, the child waits for the node.", selectorkind.Simple...),
+			"node": text(),
+			"fallback": oneOf("The selector to use while the node is unavailable. Without it, the child waits for the node.",
+				selectorkind.Simple...),
 		}, "node"),
 		object(map[string]*huma.Schema{"custom": text()}, "custom"),
 	}
@@ -162,12 +163,18 @@ func problemSchema(r huma.Registry) *huma.Schema {
 	return &huma.Schema{
 		Type: huma.TypeObject,
 		Properties: map[string]*huma.Schema{
-			"type":       text("A URI that names the code."),
-			"title":      text("A summary of the error code."),
-			"status":     {Type: huma.TypeInteger, Description: "The HTTP status."},
-			"may_commit": {Type: huma.TypeBoolean, Description: "With no_leader: whether the write reached a leader and may still take effect. If true, retry with the same Idempotency-Key to get the outcome."},
-			"detail":     text("A human-readable explanation."),
-			"code":       {Type: huma.TypeString, Enum: codes, Description: "The machine-readable error code. It determines the additional fields."},
+			"type":   text("A URI that names the code."),
+			"title":  text("A summary of the error code."),
+			"status": {Type: huma.TypeInteger, Description: "The HTTP status."},
+			"may_commit": {
+				Type:        huma.TypeBoolean,
+				Description: "With no_leader: whether the write reached a leader and may still take effect. If true, retry with the same Idempotency-Key to get the outcome.",
+			},
+			"detail": text("A human-readable explanation."),
+			"code": {
+				Type: huma.TypeString, Enum: codes,
+				Description: "The machine-readable error code. It determines the additional fields.",
+			},
 
 			"supervisor":   orNull("The name of the supervisor."),
 			"child":        orNull("The ID of the child."),
@@ -181,8 +188,11 @@ func problemSchema(r huma.Registry) *huma.Schema {
 			"errors":       {Type: huma.TypeArray, Items: fieldError, Description: "The invalid fields of the request."},
 			"max_restarts": {Type: huma.TypeInteger, Description: "The number of restarts that the supervisor allows."},
 			"within":       {Type: huma.TypeString, Examples: []any{"5s"}, Description: "The duration in which restarts are counted."},
-			"bound":        {Type: huma.TypeInteger, Format: "int64", Description: "The limit that was reached, or the ID of the oldest retained event."},
-			"failure":      r.Schema(reflect.TypeFor[sup.MessageFailure](), true, ""),
+			"bound": {
+				Type: huma.TypeInteger, Format: "int64",
+				Description: "The limit that was reached, or the ID of the oldest retained event.",
+			},
+			"failure": r.Schema(reflect.TypeFor[sup.MessageFailure](), true, ""),
 		},
 		Required:             []string{"type", "title", "status", "detail", "code"},
 		AdditionalProperties: true,

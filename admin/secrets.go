@@ -63,7 +63,8 @@ func (a *api) secretRoutes() {
 		return a.changeSecret(ctx, in.Writing, in.Name, fsm.Command{PutSecret: put})
 	})
 	register(a, huma.Operation{
-		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/secrets", OperationID: "generate-secret", Summary: "Store a value as an immutable secret", Tags: tags,
+		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/secrets", OperationID: "generate-secret",
+		Summary: "Store a value as an immutable secret", Tags: tags,
 		Description: "The body is the value. Returns the secret that was generated for the supervisor with this value, which is created " +
 			"if necessary. The supervisor need not exist. The secret is deleted once it is an hour old and no revision names it.",
 		Responses: refuses(changing, sup.CodeConflict),
@@ -81,7 +82,8 @@ func (a *api) secretRoutes() {
 		return a.changeSecret(ctx, in.Writing, in.Name, fsm.Command{RevertSecret: &fsm.RevertSecret{Name: in.Name}})
 	})
 	register(a, huma.Operation{
-		Method: http.MethodPost, Path: path + "/rekey", OperationID: "rekey-secret", Summary: "Encrypt a secret with the newest key", Tags: tags,
+		Method: http.MethodPost, Path: path + "/rekey", OperationID: "rekey-secret",
+		Summary: "Encrypt a secret with the newest key", Tags: tags,
 		Description: "Encrypts the current and the previous value with the first key of secrets.key_file, which must be the same on every server.",
 		Responses:   refuses(changing, sup.CodeSecretNotFound, sup.CodeConflict),
 	}, func(ctx context.Context, in *changeSecret) (*struct{ Body sup.SecretInfo }, error) {

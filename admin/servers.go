@@ -28,14 +28,16 @@ const joinsLater = " Returns when the server is a voter, or after `timeout` with
 
 func (a *api) serverRoutes() {
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/servers", OperationID: "list-servers", Responses: refuses(asking), Summary: "List servers and their health", Tags: []string{"servers"},
+		Method: http.MethodGet, Path: "/v1/servers", OperationID: "list-servers", Responses: refuses(asking),
+		Summary: "List servers and their health", Tags: []string{"servers"},
 		Description: "Returns the leader's view, or with consistency=stale this node's view, which needs no leader.",
 	}, func(ctx context.Context, in *struct{ Reading }) (*read[serverList], error) {
 		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QueryServers})
 		return answered(ans, serverList{append([]sup.ServerInfo{}, ans.Servers...)}), err
 	})
 	register(a, huma.Operation{
-		Method: http.MethodPost, Path: "/v1/servers", OperationID: "add-server", Tags: []string{"servers"}, Metadata: map[string]any{needs: Admin},
+		Method: http.MethodPost, Path: "/v1/servers", OperationID: "add-server",
+		Tags: []string{"servers"}, Metadata: map[string]any{needs: Admin},
 		Responses: refuses(changing, sup.CodeNodeInUse, sup.CodeNodeUnreachable), Summary: "Promote an agent to a server",
 		Description: "The node replicates the log, then becomes a voter once all other servers are up." + joinsLater,
 	}, func(ctx context.Context, in *struct {
@@ -45,15 +47,19 @@ func (a *api) serverRoutes() {
 		return a.joinServer(ctx, in.Writing, "add-server", in.Body.Name, a.node.AddServer)
 	})
 	register(a, huma.Operation{
-		Method: http.MethodPost, Path: "/v1/servers/{server}/replace", OperationID: "replace-server", Tags: []string{"servers"}, Metadata: map[string]any{needs: Admin},
-		Responses: refuses(changing, sup.CodeNodeNotFound, sup.CodeNodeInUse, sup.CodeNodeUnreachable), Summary: "Replace a server that lost its data",
+		Method: http.MethodPost, Path: "/v1/servers/{server}/replace", OperationID: "replace-server",
+		Tags: []string{"servers"}, Metadata: map[string]any{needs: Admin},
+		Responses:   refuses(changing, sup.CodeNodeNotFound, sup.CodeNodeInUse, sup.CodeNodeUnreachable),
+		Summary:     "Replace a server that lost its data",
 		Description: "The server joins with a new Raft identity, and its previous identity is removed." + joinsLater,
 	}, func(ctx context.Context, in *oneServer) (*struct{ Body sup.ServerInfo }, error) {
 		return a.joinServer(ctx, in.Writing, "replace-server", in.Server, a.node.ReplaceServer)
 	})
 	register(a, huma.Operation{
-		Method: http.MethodDelete, Path: "/v1/servers/{server}", OperationID: "remove-server", Tags: []string{"servers"}, Metadata: map[string]any{needs: Admin},
-		Responses: refuses(changing, sup.CodeNodeNotFound, sup.CodeNodeInUse), Summary: "Demote a server to an agent, or cancel its promotion",
+		Method: http.MethodDelete, Path: "/v1/servers/{server}", OperationID: "remove-server",
+		Tags: []string{"servers"}, Metadata: map[string]any{needs: Admin},
+		Responses: refuses(changing, sup.CodeNodeNotFound, sup.CodeNodeInUse),
+		Summary:   "Demote a server to an agent, or cancel its promotion",
 		Description: "The node and its children keep running. Fails with node_in_use unless a majority of the " +
 			"remaining servers are up and caught up. A leader transfers leadership first.",
 		DefaultStatus: http.StatusNoContent,

@@ -20,7 +20,8 @@ type snapshotter interface {
 func (a *api) snapshotRoutes() {
 	path := "/v1/snapshot"
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: path, OperationID: "save-snapshot", Summary: "Save a snapshot of the cluster state", Tags: []string{"cluster"},
+		Method: http.MethodGet, Path: path, OperationID: "save-snapshot",
+		Summary: "Save a snapshot of the cluster state", Tags: []string{"cluster"},
 		Description: "Returns a checksummed file with every write acknowledged before the request: supervisors, " +
 			"children, nodes, settings and events, including any secrets in child specs. Verify it with " +
 			"`supnode snapshot inspect` and restore it with `supnode raft recover --from`. Agents respond " +
@@ -35,7 +36,9 @@ func (a *api) snapshotRoutes() {
 			r, w := humago.Unwrap(c)
 			w.Header().Set("Content-Type", octets)
 			w.Header().Set("Cache-Control", "no-store")
-			if _, err := state.WriteTo(&deadlineWriter{w: w, control: http.NewResponseController(w), writeTimeout: a.followers.writeTimeout}); err != nil {
+			if _, err := state.WriteTo(&deadlineWriter{
+				w: w, control: http.NewResponseController(w), writeTimeout: a.followers.writeTimeout,
+			}); err != nil {
 				a.log.Warn("snapshot transfer failed", "client", r.RemoteAddr, "error", err)
 				panic(http.ErrAbortHandler) // abort, so that the client sees a truncated response
 			}

@@ -13,7 +13,8 @@ import (
 
 func (a *api) statusRoutes() {
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/status", OperationID: "status", Responses: refuses(), Summary: "Get this node's status", Tags: []string{"nodes"},
+		Method: http.MethodGet, Path: "/v1/status", OperationID: "status", Responses: refuses(),
+		Summary: "Get this node's status", Tags: []string{"nodes"},
 		Description: "Returns local state without contacting the leader. The timeout and consistency parameters have no effect.",
 	}, func(ctx context.Context, _ *struct{ Reading }) (*struct{ Body node.Status }, error) {
 		s := a.node.Status()

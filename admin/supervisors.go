@@ -47,12 +47,15 @@ type created[T any] struct {
 func (a *api) supervisorRoutes() {
 	tags := []string{"supervisors"}
 	register(a, huma.Operation{
-		Method: http.MethodPost, Path: "/v1/supervisors", OperationID: "start-supervisor", Responses: refuses(changing, stopped, placing, sup.CodeDuplicateSupervisor, sup.CodeNameTaken, sup.CodeStopPending), Summary: "Start a supervisor", Tags: tags,
+		Method: http.MethodPost, Path: "/v1/supervisors", OperationID: "start-supervisor",
+		Responses: refuses(changing, stopped, placing, sup.CodeDuplicateSupervisor, sup.CodeNameTaken,
+			sup.CodeStopPending), Summary: "Start a supervisor", Tags: tags,
 		Description:   "Returns when all initial children are running. If one fails to start, the supervisor is not created.",
 		DefaultStatus: http.StatusCreated,
 	}, a.startSupervisor)
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/supervisors", OperationID: "list-supervisors", Responses: refuses(asking), Summary: "List supervisors", Tags: tags,
+		Method: http.MethodGet, Path: "/v1/supervisors", OperationID: "list-supervisors",
+		Responses: refuses(asking), Summary: "List supervisors", Tags: tags,
 	}, func(ctx context.Context, in *struct {
 		Reading
 		After string `query:"after" doc:"The next value from the previous page."`
@@ -68,7 +71,8 @@ func (a *api) supervisorRoutes() {
 		return answered(ans, list), nil
 	})
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/supervisors/{sup}", OperationID: "get-supervisor", Responses: refuses(asking, sup.CodeSupervisorNotFound), Summary: "Get a supervisor", Tags: tags,
+		Method: http.MethodGet, Path: "/v1/supervisors/{sup}", OperationID: "get-supervisor",
+		Responses: refuses(asking, sup.CodeSupervisorNotFound), Summary: "Get a supervisor", Tags: tags,
 	}, func(ctx context.Context, in *getSupervisor) (*read[sup.Info], error) {
 		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QuerySupervisor, Supervisor: in.Supervisor})
 		if err != nil {
@@ -77,12 +81,15 @@ func (a *api) supervisorRoutes() {
 		return answered(ans, supervisorView(*ans.Supervisor)), nil
 	})
 	register(a, huma.Operation{
-		Method: http.MethodDelete, Path: "/v1/supervisors/{sup}", OperationID: "stop-supervisor", Responses: refuses(changing, stopped, sup.CodeStopPending, sup.CodeSupervisorNotFound), Summary: "Stop a supervisor", Tags: tags,
+		Method: http.MethodDelete, Path: "/v1/supervisors/{sup}", OperationID: "stop-supervisor",
+		Responses: refuses(changing, stopped, sup.CodeStopPending, sup.CodeSupervisorNotFound),
+		Summary:   "Stop a supervisor", Tags: tags,
 		Description: "Stops the children in reverse start order, or all at once for simple_one_for_one and " +
 			"`stop_order: together`. The stopped supervisor remains readable until its name is reused.",
 	}, a.stopSupervisor)
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: "/v1/supervisors/{sup}/count", OperationID: "count-children", Responses: refuses(asking, sup.CodeSupervisorNotFound), Summary: "Count a supervisor's children", Tags: tags,
+		Method: http.MethodGet, Path: "/v1/supervisors/{sup}/count", OperationID: "count-children",
+		Responses: refuses(asking, sup.CodeSupervisorNotFound), Summary: "Count a supervisor's children", Tags: tags,
 	}, func(ctx context.Context, in *getSupervisor) (*read[sup.Counts], error) {
 		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QueryCount, Supervisor: in.Supervisor})
 		if err != nil {

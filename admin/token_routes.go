@@ -40,7 +40,8 @@ func (a *api) tokenRoutes() {
 	const adopts = " In a cluster that was created at version 6 or later, the first change imports the servers' tokens file."
 	type changed = struct{ Body tokenChange }
 	operation := func(method, path, id, summary, description string, codes ...sup.Code) huma.Operation {
-		return huma.Operation{Method: method, Path: path, OperationID: id, Summary: summary, Description: description, Tags: []string{"tokens"},
+		return huma.Operation{Method: method, Path: path, OperationID: id, Summary: summary,
+			Description: description, Tags: []string{"tokens"},
 			Metadata: map[string]any{needs: Admin}, Responses: refuses(changing, sup.CodeConflict, codes)}
 	}
 	change := func(ctx context.Context, w Writing, c fsm.ChangeTokens) (*changed, error) {
@@ -73,16 +74,21 @@ func (a *api) tokenRoutes() {
 		list, err := authority.List(ctx)
 		return &struct{ Body tokenList }{tokenList{append([]sup.TokenInfo{}, list...)}}, err
 	})
-	register(a, operation(http.MethodPut, one, "create-token", "Create a token", "The client generates the token and sends only its hash."+adopts),
+	register(a, operation(http.MethodPut, one, "create-token", "Create a token",
+		"The client generates the token and sends only its hash."+adopts),
 		func(ctx context.Context, in *struct {
 			Writing
 			OneName
 			Body newToken
 		}) (*changed, error) {
 			auditObject(ctx, fmt.Sprintf("%s (%s)", in.Name, in.Body.Role))
-			return change(ctx, in.Writing, fsm.ChangeTokens{Create: &fsm.Token{Name: in.Name, Role: in.Body.Role, SHA256: in.Body.SHA256}, TTL: int64(in.Body.ExpiresIn)})
+			return change(ctx, in.Writing, fsm.ChangeTokens{
+				Create: &fsm.Token{Name: in.Name, Role: in.Body.Role, SHA256: in.Body.SHA256},
+				TTL:    int64(in.Body.ExpiresIn),
+			})
 		})
-	register(a, operation(http.MethodDelete, one, "revoke-token", "Revoke a token", "Deletes the token and ends its streams, downloads and consoles."+adopts, sup.CodeNameNotFound),
+	register(a, operation(http.MethodDelete, one, "revoke-token", "Revoke a token",
+		"Deletes the token and ends its streams, downloads and consoles."+adopts, sup.CodeNameNotFound),
 		func(ctx context.Context, in *changeToken) (*changed, error) {
 			return change(ctx, in.Writing, fsm.ChangeTokens{Revoke: in.Name})
 		})

@@ -127,9 +127,13 @@ func portMappingHint(text string) string {
 	}
 	ip = cmp.Or(ip, "0.0.0.0")        // Docker's default
 	if port == "" || port == listen { // the command and the node cannot listen on the same port
-		return fmt.Sprintf(`write publish: "%s:%s", and give the command another port with port (and container_port, for an image)`, ip, listen)
+		return fmt.Sprintf(
+			`write publish: "%s:%s", and give the command another port with port (and container_port, for an image)`,
+			ip, listen)
 	}
-	return fmt.Sprintf(`write %s as publish: {listen: "%s:%s", port: %s}; for an image, write publish: "%[2]s:%[3]s", container_port: %[4]s and another port`, text, ip, listen, port)
+	return fmt.Sprintf(
+		`write %s as publish: {listen: "%s:%s", port: %s}; for an image, write publish: "%[2]s:%[3]s", container_port: %[4]s and another port`,
+		text, ip, listen, port)
 }
 
 // shapes holds an example of each field whose value has another form in other tools, by holder.
@@ -163,7 +167,8 @@ func shapeHint(holder, name string, value any, text string) string {
 	switch {
 	case name == "secrets" && plainWord.MatchString(word):
 		variable := strings.ToUpper(strings.NewReplacer("-", "_", ".", "_").Replace(word))
-		return fmt.Sprintf("expected a mapping; write secrets: {%s: %s} for a variable, or files: {%[2]s: {secret: %[2]s}} for a file", variable, word)
+		return fmt.Sprintf("expected a mapping; write secrets: {%s: %s} for a variable, or files: {%[2]s: {secret: %[2]s}} for a file",
+			variable, word)
 	case (name == "after" || name == "names") && plainWord.MatchString(text):
 		example = "[" + text + "]"
 	case name == "schedule" && (strings.HasPrefix(text, "@") || strings.Count(text, " ") >= 4):

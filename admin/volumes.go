@@ -82,7 +82,8 @@ func (a *api) volumeRoutes() {
 		return huma.Operation{
 			Method: method, Path: path, OperationID: id, Summary: summary, Description: description + unused, Tags: []string{"volumes"},
 			Metadata: map[string]any{needs: Admin},
-			Responses: refuses(asking, sup.CodeOlderNodes, sup.CodeOutcomeUnknown, sup.CodeConflict, sup.CodeVolumeNotFound, sup.CodeNodeNotFound,
+			Responses: refuses(asking, sup.CodeOlderNodes, sup.CodeOutcomeUnknown,
+				sup.CodeConflict, sup.CodeVolumeNotFound, sup.CodeNodeNotFound,
 				sup.CodeNodeUnreachable, sup.CodeQuotaExceeded),
 		}
 	}
@@ -102,7 +103,8 @@ func (a *api) volumeRoutes() {
 			return &struct{ Body removedVolume }{removedVolume{remaining}}, err
 		}))
 
-	register(a, operation(http.MethodPost, one+"/bind", "bind-volume", "Choose the current copy of a volume", "The other copies are retired."),
+	register(a, operation(http.MethodPost, one+"/bind", "bind-volume",
+		"Choose the current copy of a volume", "The other copies are retired."),
 		withCapability(a, func(ctx context.Context, store volumeStore, in *oneCopy) (*changed, error) {
 			info, err := store.BindVolume(ctx, sup.Key{Supervisor: in.Supervisor, Child: in.Name}, in.Copy)
 			return volumeChanged(info, false, err)
@@ -122,7 +124,8 @@ func (a *api) volumeRoutes() {
 	a.streamBody(one + "/import")
 
 	register(a, operation(http.MethodGet, one+"/export", "export-volume", "Download a volume as a tar archive",
-		"A failure during the download appends a line with the reason and aborts the connection. Import refuses the truncated archive."), withCapability(a, a.exportVolume))
+		"A failure during the download appends a line with the reason and aborts the connection. Import refuses the truncated archive."),
+		withCapability(a, a.exportVolume))
 	a.huma.OpenAPI().Paths[one+"/export"].Get.Responses["200"] = &huma.Response{Description: "OK", Content: binaryContent()}
 }
 

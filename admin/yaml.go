@@ -53,7 +53,10 @@ func (a *api) parseManifest(ctx context.Context, source string) (parsed parsedMa
 	}
 	text := file.JSON()
 	if len(text) > MaxBody {
-		return parsed, &sup.Problem{Code: sup.CodePayloadTooLarge, Bound: MaxBody, Detail: fmt.Sprintf("the manifest exceeds %d bytes as JSON", MaxBody)}
+		return parsed, &sup.Problem{
+			Code: sup.CodePayloadTooLarge, Bound: MaxBody,
+			Detail: fmt.Sprintf("the manifest exceeds %d bytes as JSON", MaxBody),
+		}
 	}
 	spec, fields := ParseManifest(text)
 	if spec.Name == "" && len(fields) == 0 {

@@ -54,7 +54,8 @@ func (c *command) completes(cmd *cobra.Command) {
 		case "SUP":
 			return c.named(cmd, "supervisors", "name", "v1", "supervisors"), cobra.ShellCompDirectiveNoFileComp
 		case "CHILD", "SET":
-			return c.named(cmd, "children", "replica_of id", "v1", "supervisors", args[len(args)-1], "children"), cobra.ShellCompDirectiveNoFileComp
+			return c.named(cmd, "children", "replica_of id", "v1", "supervisors", args[len(args)-1], "children"),
+				cobra.ShellCompDirectiveNoFileComp
 		case "NAME":
 			if list := cmd.Parent().Name(); list == "names" || list == "secrets" { // other commands take a new name
 				return c.named(cmd, list, "name", "v1", list), cobra.ShellCompDirectiveNoFileComp
@@ -72,7 +73,8 @@ func (c *command) completes(cmd *cobra.Command) {
 func (c *command) completePath(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
 	slash := strings.LastIndex(typed, "/")
 	if slash <= 0 {
-		return c.named(cmd, "supervisors", "name", "v1", "supervisors"), cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
+		return c.named(cmd, "supervisors", "name", "v1", "supervisors"),
+			cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
 	}
 	paths := c.named(cmd, "children", "replica_of id", "v1", "supervisors", typed[:slash], "children")
 	for i, id := range paths {

@@ -18,7 +18,9 @@ func flagError(cmd *cobra.Command, err error) error {
 	if !errors.As(err, &bad) {
 		unknown, _ := errors.AsType[*pflag.NotExistError](err)
 		switch words := cmd.Flags().Args(); {
-		case len(words) > 1 && (cmd.Name() == "run" || cmd.Name() == "exec" || cmd.Flags().Lookup("id") != nil && cmd.Flags().Changed("id")): // probably meant for the child's command
+		// probably meant for the child's command
+		case len(words) > 1 && (cmd.Name() == "run" || cmd.Name() == "exec" ||
+			cmd.Flags().Lookup("id") != nil && cmd.Flags().Changed("id")):
 			return session.Usagef("%w; put -- before %s to pass the remaining flags to the command", err, words[1])
 		case (cmd.Name() == "apply" || cmd.Name() == "validate") && unknown != nil && unknown.GetSpecifiedShortnames() == "f":
 			return session.Usagef("pass files without -f; usage: %s", cmd.UseLine())

@@ -22,7 +22,10 @@ var helpGroups = []struct{ title, commands string }{
 // prefix of, as ready does for ready-http. Flags that no group names are listed first.
 var flagGroups = []struct{ title, flags string }{
 	{"Program and environment", "bundle writable dir env arg-secrets files secrets user group umask stdin-open"},
-	{"Containers", "image entrypoint pull-secret network container-port volumes tmpfs shm-size hostname tty init read-only no-new-privileges"},
+	{
+		"Containers",
+		"image entrypoint pull-secret network container-port volumes tmpfs shm-size hostname tty init read-only no-new-privileges",
+	},
 	{"Ports and names", "port publish route aliases labels names"},
 	{"Health checks", "ready liveness watchdog init-timeout"},
 	{"Restarts and stops", "restart backoff max-retries normal-exit significant stop-signal shutdown-timeout update after"},

@@ -39,7 +39,8 @@ func (c *command) root() *cobra.Command {
 		Use:   c.program.name(),
 		Short: "OTP-style supervision for a cluster: keeps commands running on exactly one node each",
 		Long: "supnode keeps commands running across a cluster. It restarts them when they fail and moves them\n" +
-			"when a node is lost, without ever running two copies.\nAn app is a supervisor (SUP) with its children.\n\nGet started: " + c.program.name() + " dev",
+			"when a node is lost, without ever running two copies.\nAn app is a supervisor (SUP) with its children.\n\nGet started: " +
+			c.program.name() + " dev",
 		SilenceUsage: true, SilenceErrors: true,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 		Args: unknownCommand,

@@ -184,7 +184,10 @@ func (r request) encode(key string) (req httpclient.Request, err error) {
 	if slices.Contains(r.path, "") { // it would address a different resource
 		return req, supervisor.InvalidSpec([]supervisor.FieldError{{Location: "name", Message: "names and IDs must not be empty"}})
 	}
-	req = httpclient.Request{Method: r.method, Path: append([]string{"v1"}, r.path...), Query: r.query, Key: key, IfMatch: r.ifMatch, Trace: r.trace}
+	req = httpclient.Request{
+		Method: r.method, Path: append([]string{"v1"}, r.path...), Query: r.query,
+		Key: key, IfMatch: r.ifMatch, Trace: r.trace,
+	}
 	req.Unkeyed, req.Repeatable = r.message || r.repeatable, r.repeatable
 	if key == "" && !req.Unkeyed {
 		req.Key = rand.Text()
@@ -260,7 +263,9 @@ func (c *Client) send(ctx context.Context, r request) (answer httpclient.Answer,
 		}
 		err = fmt.Errorf("%w (last attempt: %v)", contextError(ctx), err)
 	case uncertain:
-		err = fmt.Errorf("%w: %w", &supervisor.Problem{Code: supervisor.CodeOutcomeUnknown, Detail: "the request may have taken effect"}, err)
+		err = fmt.Errorf("%w: %w", &supervisor.Problem{
+			Code: supervisor.CodeOutcomeUnknown, Detail: "the request may have taken effect",
+		}, err)
 	}
 	return answer, err
 }

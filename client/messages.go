@@ -49,7 +49,10 @@ func (r router) Call(ctx context.Context, to actor.Ref, m actor.Message, _ []act
 		return actorError(to.Key(), m.Type(), err)
 	}
 	if err := wire.Read(answer.Wire, reply); err != nil {
-		return &actor.MessageError{Node: "client", Key: to.Key(), Type: m.Type(), Answer: true, Err: fmt.Errorf("cannot decode the reply: %w", err)}
+		return &actor.MessageError{
+			Node: "client", Key: to.Key(), Type: m.Type(), Answer: true,
+			Err: fmt.Errorf("cannot decode the reply: %w", err),
+		}
 	}
 	return nil
 }

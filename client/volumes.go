@@ -67,7 +67,9 @@ func (c *Client) ExportVolume(ctx context.Context, volume supervisor.Key, w io.W
 }
 
 // ImportVolume makes a tar archive the current copy of a volume on a node, and retires the other copies.
-func (c *Client) ImportVolume(ctx context.Context, volume supervisor.Key, to supervisor.NodeName, archive io.Reader) (change VolumeChange, err error) {
+func (c *Client) ImportVolume(
+	ctx context.Context, volume supervisor.Key, to supervisor.NodeName, archive io.Reader,
+) (change VolumeChange, err error) {
 	ctx, cancel := c.untilClosed(ctx)
 	defer cancel()
 	ans, err := c.http.Upload(ctx, volumeRequest(http.MethodPost, volume, url.Values{"node": {string(to)}}, "import"), archive)

@@ -59,7 +59,10 @@ func plan(t reflect.Type) []field {
 		if !f.IsExported() {
 			continue
 		}
-		w := field{index: i, name: name(f), label: cmp.Or(name(f), f.Name), deep: has(f.Type, &late, isLate), holds: has(f.Type, &holding, isHolder)}
+		w := field{
+			index: i, name: name(f), label: cmp.Or(name(f), f.Name), deep: has(f.Type, &late, isLate),
+			holds: has(f.Type, &holding, isHolder),
+		}
 		if tag, ok := f.Tag.Lookup("since"); ok {
 			number, rest, _ := strings.Cut(tag, ",")
 			n, err := strconv.Atoi(number)

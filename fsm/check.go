@@ -205,7 +205,8 @@ func (s *State) checkHistory() error {
 		size += int64(len(c.Data))
 	}
 	if next != s.history.newest+1 || size != s.history.size {
-		return fmt.Errorf("C8: the newest event is %d instead of %d, %d bytes instead of %d", s.history.newest, next-1, s.history.size, size)
+		return fmt.Errorf("C8: the newest event is %d instead of %d, %d bytes instead of %d",
+			s.history.newest, next-1, s.history.size, size)
 	}
 	return nil
 }

@@ -135,7 +135,8 @@ func (s *State) checkSlot(sv *supervisor, c *Child) error {
 	}
 	placedInThisGeneration := c.Session.Gen == s.gen && c.Inc.Gen == s.gen && c.Inc.Index <= s.index
 	if !m.isLiveIn(c.Session) || !placedInThisGeneration {
-		return fmt.Errorf("C2: slot %s is held by %s in session %s, incarnation %s, at entry %d of generation %d", c.Key, c.Node, c.Session, c.Inc, s.index, s.gen)
+		return fmt.Errorf("C2: slot %s is held by %s in session %s, incarnation %s, at entry %d of generation %d",
+			c.Key, c.Node, c.Session, c.Inc, s.index, s.gen)
 	}
 	return nil
 }
@@ -194,7 +195,8 @@ func (s *State) checkSub(c *Child) error {
 func (s *State) checkOp(sv *supervisor, outstanding int, waits map[string]int) error {
 	rec := sv.record
 	bad := func(why string) error {
-		return fmt.Errorf("C5: supervisor %q is %s with operation %+v and %d children: %s", rec.Name, rec.Status, rec.Op, sv.children.Len(), why)
+		return fmt.Errorf("C5: supervisor %q is %s with operation %+v and %d children: %s",
+			rec.Name, rec.Status, rec.Op, sv.children.Len(), why)
 	}
 	for _, q := range rec.Queue {
 		waits[q.Key]++
@@ -260,7 +262,8 @@ func (s *State) checkOp(sv *supervisor, outstanding int, waits map[string]int) e
 func (s *State) checkOrder(sv *supervisor) error {
 	rec := sv.record
 	bad := func(why string) error {
-		return fmt.Errorf("C11: supervisor %q is %s with operation %+v, %d busy, %d due: %s", rec.Name, rec.Status, rec.Op, sv.busy(), sv.dues, why)
+		return fmt.Errorf("C11: supervisor %q is %s with operation %+v, %d busy, %d due: %s",
+			rec.Name, rec.Status, rec.Op, sv.busy(), sv.dues, why)
 	}
 	if !rec.Spec.Strategy.InOrder() || rec.stopping() || rec.Status == sup.StatusStopped || s.onHold {
 		return nil

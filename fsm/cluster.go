@@ -57,7 +57,8 @@ func (s *State) checkUpgrade(to *Upgrade, servers []sup.NodeName) *sup.Problem {
 		return nil
 	}
 	return &sup.Problem{Code: sup.CodeOlderNodes, Node: older[0].Node, Reasons: older,
-		Detail: s.text("state version %d is not supported by %s: install this version of supnode on one node at a time, then retry", to.Version, Names(older))}
+		Detail: s.text("state version %d is not supported by %s: install this version of supnode on one node at a time, then retry",
+			to.Version, Names(older))}
 }
 
 // Older lists, by name, the servers and live agents that do not support a cluster version.

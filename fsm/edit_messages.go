@@ -60,7 +60,8 @@ func (s *State) checkSends(k *Checkpoint) *sup.Problem {
 	}
 	return &sup.Problem{
 		Code: sup.CodeQuotaExceeded, Supervisor: k.Key.Supervisor, Child: k.Key.Child, Bound: int64(limit),
-		Detail: fmt.Sprintf("the undelivered messages of supervisor %s would exceed %d bytes; see `supnode children alarms list %[1]s --failing`",
+		Detail: fmt.Sprintf(
+			"the undelivered messages of supervisor %s would exceed %d bytes; see `supnode children alarms list %[1]s --failing`",
 			k.Key.Supervisor, limit),
 	}
 }

@@ -26,7 +26,9 @@ func (tx *txn) setName(c *SetName) Result {
 	case child == nil:
 		return refused(tx.NoChild(c.Key))
 	case child.IsSupervisor():
-		return refused(sup.InvalidSpec([]sup.FieldError{{Location: "child", Message: tx.text("child %s is a supervisor; only workers can have names", c.Key)}}))
+		return refused(sup.InvalidSpec([]sup.FieldError{
+			{Location: "child", Message: tx.text("child %s is a supervisor; only workers can have names", c.Key)},
+		}))
 	case taken && k != c.Key:
 		return refused(tx.nameTaken(c.Name, k))
 	case taken: // the child has this name already
@@ -65,7 +67,8 @@ func (tx *txn) updateNames(sv *supervisor, next *sup.Spec) {
 		}
 	}
 	for name, k := range sup.Named(next.Name, next.Children) {
-		if below := tx.supervisors.Get(k.Supervisor); below != sv && below != nil && below.record.Status == sup.StatusRunning && tx.Child(k) == nil {
+		if below := tx.supervisors.Get(k.Supervisor); below != sv && below != nil &&
+			below.record.Status == sup.StatusRunning && tx.Child(k) == nil {
 			continue // the child has exited for good, and its sub-supervisor still runs
 		}
 		if tx.has(feature.WorkerNames) && !tx.canHoldName(k) {

@@ -125,7 +125,9 @@ func (d *entryDecoder) decode(b []byte) (_ Entry, err error) {
 		return Entry{}, err
 	}
 	if v := b[1] &^ entryCompressed; v == 0 || v > format.Version {
-		return Entry{}, fmt.Errorf("log entry requires cluster version %d, but this supnode supports at most %d: run the same version as the other servers: %w", v, format.Version, ErrUnknownVersion)
+		return Entry{}, fmt.Errorf(
+			"log entry requires cluster version %d, but this supnode supports at most %d: run the same version as the other servers: %w",
+			v, format.Version, ErrUnknownVersion)
 	}
 	body := b[entryHeader:]
 	if b[1]&entryCompressed != 0 {

@@ -91,7 +91,8 @@ func (tx *txn) countCrash(sv *supervisor, c *Child) (delayedUntil int64, ok bool
 	if !ok && w.waits {
 		stamps, delayedUntil = w.Delay(w.stamps, tx.clock)
 		ok = true
-		tx.emit(sup.Event{Type: sup.EventRestartIntensityExceeded, Supervisor: rec.Name, Child: c.Key.Child, MaxRestarts: &w.MaxRestarts, Within: &w.Within,
+		tx.emit(sup.Event{Type: sup.EventRestartIntensityExceeded, Supervisor: rec.Name,
+			Child: c.Key.Child, MaxRestarts: &w.MaxRestarts, Within: &w.Within,
 			Reason: tx.text("the restart is delayed until the restart window allows it")})
 	}
 	if tx.has(feature.SortedWindows) && !slices.IsSorted(stamps) { // a delayed restart was recorded ahead of the clock

@@ -142,7 +142,9 @@ func (tx *txn) terminate(key string, c *TerminateChild, keepData bool) Result {
 		return refused(tx.missing(sv, c.Key))
 	}
 	if set := child.Spec.ReplicaOf; child.Spec.PerNode {
-		return refused(conflict(c.Key, "cannot terminate %s, a member of the per-node set %q; stop it, or remove the set from the manifest", c.Key, set))
+		return refused(conflict(c.Key,
+			"cannot terminate %s, a member of the per-node set %q; stop it, or remove the set from the manifest",
+			c.Key, set))
 	}
 	tx.markChildEdited(c.Key.Supervisor, child.Spec)
 	keepData = keepData && (child.KeepsData || child.Why != WhyTerminate)

@@ -131,7 +131,9 @@ func (tx *txn) createOnDemand(sv *supervisor, key string, req *Activate) Result 
 	case rec.starting():
 		return refused(busy(fmt.Sprintf("supervisor %q is starting; try again", rec.Name), noBound))
 	case req.Key.Child.IsGenerated():
-		return refused(sup.InvalidSpec([]sup.FieldError{{Location: "id", Message: "IDs of the form child_N are reserved for generated children"}}))
+		return refused(sup.InvalidSpec([]sup.FieldError{
+			{Location: "id", Message: "IDs of the form child_N are reserved for generated children"},
+		}))
 	}
 	res := tx.addFromTemplate(sv, key, rec.governingSpec().ChildTemplate.Make(req.Key.Child, req.Args))
 	if c := sv.children.Get(req.Key.Child); c != nil {

@@ -20,7 +20,10 @@ func (tx *txn) resumeSupervisor(key string, c *ResumeSupervisor) Result {
 	t.HasKeys = false // only a stopped tree needs this exemption from eviction
 	tx.markEdited(c.Name)
 	tx.forget(tx.supervisors.Get(c.Name))
-	tx.beginStart(plan, &Supervisor{Name: c.Name, Home: old.Home, Once: old.Once, NextOrder: t.firstOrder(&plan.spec), Op: &Op{Starters: requestKeys(key)}})
+	tx.beginStart(plan, &Supervisor{
+		Name: c.Name, Home: old.Home, Once: old.Once, NextOrder: t.firstOrder(&plan.spec),
+		Op: &Op{Starters: requestKeys(key)},
+	})
 	tx.markUnsynced(tx.supervisors.Get(c.Name)) // nodes may have come or gone since the stop
 	return Result{Status: Pending}
 }

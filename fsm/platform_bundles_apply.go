@@ -24,7 +24,8 @@ func (s *State) namedBundles(c *Command) (digests []sup.Digest, p *sup.Problem) 
 		}
 		if i := slices.IndexFunc(digests, func(d sup.Digest) bool { return s.Bundle(d) == nil }); i >= 0 {
 			return nil, conflict(sup.Key{Supervisor: c.Rollback.Name},
-				"revision %d needs bundle %s, which was deleted; upload it again with `supnode bundles put`", c.Rollback.Revision, digests[i].Short())
+				"revision %d needs bundle %s, which was deleted; upload it again with `supnode bundles put`",
+				c.Rollback.Revision, digests[i].Short())
 		}
 	}
 	return digests, s.checkBundles(digests)

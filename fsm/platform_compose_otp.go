@@ -37,7 +37,8 @@ func (tx *txn) keepService(sv *supervisor, c *Child, p *sup.Problem) bool {
 // reportFailedService fails the requests that wait for a service or for the start of its project.
 func (tx *txn) reportFailedService(sv *supervisor, c *Child, p *sup.Problem) *Child {
 	if rec := sv.record; rec.starting() && rec.Op.Problem == nil {
-		tx.editOp(sv).Problem = explained(p, fmt.Sprintf("; the other services keep running, so see `supnode logs %s` and apply a correction", rec.Name))
+		tx.editOp(sv).Problem = explained(p,
+			fmt.Sprintf("; the other services keep running, so see `supnode logs %s` and apply a correction", rec.Name))
 	}
 	return tx.answerStartWaiters(sv, c, p)
 }

@@ -136,7 +136,9 @@ func (s *State) addBackends(sv *supervisor, services map[sup.ListenAddr]*Service
 		ports := slices.Concat(c.Spec.Publish, next[c.Key.Child])
 		for i, p := range ports {
 			port := cmp.Or(p.Port, c.Spec.Port)
-			if (port != 0 || c.Spec.HasPort()) && !slices.ContainsFunc(ports[:i], func(q sup.PublishedPort) bool { return q.Listen == p.Listen }) {
+			if (port != 0 || c.Spec.HasPort()) && !slices.ContainsFunc(ports[:i], func(q sup.PublishedPort) bool {
+				return q.Listen == p.Listen
+			}) {
 				service := services[p.Listen]
 				service.Backends = append(service.Backends, Backend{Key: c.Key, Inc: c.Inc, Node: c.Node,
 					Port: port, Proxy: p.ProxyProtocol, Ready: !c.Disconnected() && !c.Unready()})
@@ -167,11 +169,14 @@ func (s *State) NewPorts(n sup.Name, spec *sup.Spec, whole bool) (added Services
 	for of, c := range s.declared(scope) {
 		replaced, other := whole && topLevel(of) == n, sup.Key{Supervisor: of, Child: c.ID}
 		if k, ok := published[c.Port]; ok && !replaced {
-			return added, invalidField("publish", "%s cannot publish port %d, because it is the port of %s; choose another port", k, c.Port, other)
+			return added, invalidField("publish",
+				"%s cannot publish port %d, because it is the port of %s; choose another port", k, c.Port, other)
 		}
 		for _, p := range c.Publish {
 			if id, ok := used[p.Listen.Port()]; ok && !replaced {
-				return added, invalidField("port", "child %q cannot use port %d, because %s publishes it; choose another port", id, p.Listen.Port(), other)
+				return added, invalidField("port",
+					"child %q cannot use port %d, because %s publishes it; choose another port",
+					id, p.Listen.Port(), other)
 			}
 			current[p.Listen] = p.Nodes
 		}
@@ -199,7 +204,9 @@ func (s *State) checkListeners(k sup.Key, p sup.PublishedPort, before []sup.Node
 	suffix := ":" + strconv.Itoa(p.Listen.Port())
 	for _, name := range s.listeners(p) {
 		if n := s.Node(name); strings.HasSuffix(n.Addr, suffix) || strings.HasSuffix(n.Admin, suffix) {
-			return invalidField("publish", "%s cannot publish port %d, because node %s itself uses it; choose another port", k, p.Listen.Port(), name)
+			return invalidField("publish",
+				"%s cannot publish port %d, because node %s itself uses it; choose another port",
+				k, p.Listen.Port(), name)
 		}
 	}
 	return nil
@@ -226,7 +233,9 @@ func (s *State) PortWarnings(spec *sup.Spec) (warnings []string) {
 	}
 	taken := func(port int, n *Node, by string) {
 		if c := users[port]; c != nil && n != nil && len(warnings) < maxDrift && s.Ineligible(c, n) == "" {
-			warnings = append(warnings, fmt.Sprintf("%s uses port %d, which %s uses on node %s; choose another port, or keep the child off that node", c.Key, port, by, n.Name))
+			warnings = append(warnings,
+				fmt.Sprintf("%s uses port %d, which %s uses on node %s; choose another port, or keep the child off that node",
+					c.Key, port, by, n.Name))
 			delete(users, port)
 		}
 	}

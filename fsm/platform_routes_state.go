@@ -34,7 +34,9 @@ func (s *State) mayRoute(n sup.Name, spec *sup.Spec, own sup.Name) *sup.Problem 
 		for _, host := range c.Route.AllHosts() {
 			var p *sup.Problem
 			if k, taken := owners[host+c.Route.Path]; taken {
-				p = invalidField("route", "%s cannot have the route %s%s, because %s has it; choose another host or path", k, host, c.Route.Path, holder)
+				p = invalidField("route",
+					"%s cannot have the route %s%s, because %s has it; choose another host or path",
+					k, host, c.Route.Path, holder)
 			} else if wanted, shared := tls[host]; shared && wanted != c.Route.TLS {
 				p = invalidField("route", "%s serves %s with tls: %s; all routes of a host need the same", holder, host, c.Route.TLS)
 			}

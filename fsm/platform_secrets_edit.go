@@ -15,7 +15,9 @@ func (tx *txn) putSecret(c *PutSecret) Result {
 	case old != nil && c.Owner != "":
 		return refused(conflict(sup.Key{}, "another request has just created secret %q; try again", c.Name))
 	case old != nil && old.Owner != "":
-		return refused(conflict(sup.Key{}, "secret %q was generated for %s and cannot be changed; edit its Compose project and apply that", c.Name, old.Owner))
+		return refused(conflict(sup.Key{},
+			"secret %q was generated for %s and cannot be changed; edit its Compose project and apply that",
+			c.Name, old.Owner))
 	case old != nil:
 		next.Puts = old.Puts + 1
 		// A value without a KeyID is not encrypted. It is not kept if an encrypted value replaces it.

@@ -21,11 +21,13 @@ func (tx *txn) changeTokens(c *ChangeTokens) Result {
 	var list, added []Token
 	switch {
 	case tx.tokens == nil && len(c.Import) == 0:
-		return refused(conflict(sup.Key{}, "the tokens of this cluster are still in admin.tokens_file; run `supnode token import FILE` first"))
+		return refused(conflict(sup.Key{},
+			"the tokens of this cluster are still in admin.tokens_file; run `supnode token import FILE` first"))
 	case tx.tokens == nil:
 		added = slices.Clone(c.Import)
 	case c.Create == nil && c.Revoke == "": // the request is only an import
-		return refused(conflict(sup.Key{}, "the cluster already stores its tokens, and another import could bring back revoked ones; use `supnode token create`"))
+		return refused(conflict(sup.Key{},
+			"the cluster already stores its tokens, and another import could bring back revoked ones; use `supnode token create`"))
 	default:
 		list = slices.Clone(tx.tokens.Tokens)
 	}
@@ -41,7 +43,9 @@ func (tx *txn) changeTokens(c *ChangeTokens) Result {
 	}
 	for _, t := range added {
 		if i := slices.IndexFunc(list, func(o Token) bool { return o.Name == t.Name || o.SHA256 == t.SHA256 }); i >= 0 {
-			return refused(conflict(sup.Key{}, "cannot add token %q: token %q has the same name or secret; every token needs its own", t.Name, list[i].Name))
+			return refused(conflict(sup.Key{},
+				"cannot add token %q: token %q has the same name or secret; every token needs its own",
+				t.Name, list[i].Name))
 		}
 		t.Created = tx.wall
 		list = append(list, t)
@@ -49,7 +53,10 @@ func (tx *txn) changeTokens(c *ChangeTokens) Result {
 	if c.Revoke != "" {
 		i := slices.IndexFunc(list, func(t Token) bool { return t.Name == c.Revoke })
 		if i < 0 {
-			return refused(&sup.Problem{Code: sup.CodeNameNotFound, Name: c.Revoke, Detail: fmt.Sprintf("token %q does not exist; see `supnode token list`", c.Revoke)})
+			return refused(&sup.Problem{
+				Code: sup.CodeNameNotFound, Name: c.Revoke,
+				Detail: fmt.Sprintf("token %q does not exist; see `supnode token list`", c.Revoke),
+			})
 		}
 		list = slices.Delete(list, i, i+1)
 	}

@@ -37,7 +37,10 @@ type requests struct {
 
 func newRequests() requests {
 	key := func(r *request) string { return r.Key }
-	return requests{pending: ordered.NewMap(key), delivering: ordered.NewMap(key), own: ordered.NewMap(key), client: ordered.NewMap(key), replying: ordered.NewMap(key)}
+	return requests{
+		pending: ordered.NewMap(key), delivering: ordered.NewMap(key), own: ordered.NewMap(key),
+		client: ordered.NewMap(key), replying: ordered.NewMap(key),
+	}
 }
 
 func (q *requests) get(key string) *request {

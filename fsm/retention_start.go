@@ -218,7 +218,8 @@ func (plan *startPlan) validate() []sup.FieldError {
 // conflict refuses a manifest that does not fit the returning children, and adds the remedy to the
 // first error.
 func (t *tree) conflict(wrong []sup.FieldError) *sup.Problem {
-	wrong[0].Message += fmt.Sprintf("; the stopped supervisor %q has dynamic children, so resume it and terminate them, or purge it", t.Name)
+	wrong[0].Message += fmt.Sprintf(
+		"; the stopped supervisor %q has dynamic children, so resume it and terminate them, or purge it", t.Name)
 	return sup.InvalidSpec(wrong)
 }
 

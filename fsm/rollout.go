@@ -45,7 +45,9 @@ func (tx *txn) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, sub
 
 // queueSteps gives a step to each child in parts that needs a turn, and pairs removed children with heirs.
 // It returns the replica sets to which the successors belong.
-func (tx *txn) queueSteps(sv *supervisor, parts map[sup.ChildID]Part, subtrees map[sup.ChildID]*sup.ChildSpec, heirs []sup.ChildID) map[sup.ChildID]bool {
+func (tx *txn) queueSteps(
+	sv *supervisor, parts map[sup.ChildID]Part, subtrees map[sup.ChildID]*sup.ChildSpec, heirs []sup.ChildID,
+) map[sup.ChildID]bool {
 	updatedSets := map[sup.ChildID]bool{}
 	policies := map[sup.ChildID]*sup.Update{}
 	for c := range sv.children.All() {

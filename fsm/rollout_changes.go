@@ -61,7 +61,8 @@ func (s *State) changes(sv *supervisor, spec *sup.Spec) ([]sup.Change, *sup.Prob
 	if len(changes) > MaxChanges {
 		return nil, &sup.Problem{
 			Code: sup.CodeQuotaExceeded, Supervisor: sv.record.Name, Bound: MaxChanges,
-			Detail: s.text("the manifest makes %d changes and the limit is %d; apply it in several steps, or stop the supervisor first", len(changes), MaxChanges),
+			Detail: s.text("the manifest makes %d changes and the limit is %d; apply it in several steps, or stop the supervisor first",
+				len(changes), MaxChanges),
 		}
 	}
 	return changes, nil

@@ -71,7 +71,9 @@ func subManifest(parentName sup.Name, parent *sup.Spec, spec *sup.ChildSpec) *su
 }
 
 // withSubtreeChanges replaces the restart of each subtree by the changes inside it, as ID/CHILD.
-func (s *State) withSubtreeChanges(sv *supervisor, next *sup.Spec, changes []sup.Change, subtrees map[sup.ChildID]*sup.ChildSpec) []sup.Change {
+func (s *State) withSubtreeChanges(
+	sv *supervisor, next *sup.Spec, changes []sup.Change, subtrees map[sup.ChildID]*sup.ChildSpec,
+) []sup.Change {
 	if len(subtrees) == 0 {
 		return changes
 	}

@@ -113,7 +113,8 @@ func (tx *txn) controlSchedule(req *ControlSchedule) Result {
 	switch req.Action {
 	case sup.ScheduleRun:
 		if !tx.mayBeginRuns(c) {
-			return refused(busy(fmt.Sprintf("cannot run %s while its supervisor is starting or the cluster is held after a recovery", k), noBound))
+			return refused(busy(fmt.Sprintf(
+				"cannot run %s while its supervisor is starting or the cluster is held after a recovery", k), noBound))
 		}
 		if !c.isDown() {
 			return refused(conflict(k, "a run of %s is already active; wait for it, or cancel it with `supnode children stop %[1]s`", k))
@@ -170,7 +171,9 @@ func (sv *supervisor) checkScheduleChanges(spec *sup.Spec) *sup.Problem {
 			continue
 		}
 		if c := sv.children.Get(next.ID); c != nil && (c.Schedule == nil) != (next.Schedule == nil) {
-			return conflict(c.Key, "cannot add or remove the schedule of the existing child %s; terminate it first or use another id", c.Key)
+			return conflict(c.Key,
+				"cannot add or remove the schedule of the existing child %s; terminate it first or use another id",
+				c.Key)
 		}
 	}
 	return nil

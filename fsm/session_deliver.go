@@ -34,7 +34,8 @@ func (q *requests) noRoomForMessage() *sup.Problem {
 	case q.client.Len()+q.delivering.Len() > maxMessageKeys:
 		return busy(fmt.Sprintf("the results of %d idempotency keys are stored; %s", maxMessageKeys, remedy), maxMessageKeys)
 	case q.replies >= maxAdmittedReplies:
-		return busy(fmt.Sprintf("%d bytes of replies are stored under idempotency keys; %s", maxAdmittedReplies, remedy), maxAdmittedReplies)
+		return busy(fmt.Sprintf("%d bytes of replies are stored under idempotency keys; %s",
+			maxAdmittedReplies, remedy), maxAdmittedReplies)
 	}
 	return nil
 }
@@ -82,6 +83,7 @@ func (tx *txn) expireDeliveries() {
 func (s *State) unknownDelivery(d *Deliver) *Outcome {
 	return &Outcome{Problem: &sup.Problem{
 		Code: sup.CodeOutcomeUnknown, Supervisor: d.Key.Supervisor, Child: d.Key.Child, Node: d.Node,
-		Detail: s.text("node %s was lost while delivering the message to child %s; the outcome is unknown and the message is not retried", d.Node, d.Key),
+		Detail: s.text("node %s was lost while delivering the message to child %s; the outcome is unknown and the message is not retried",
+			d.Node, d.Key),
 	}}
 }

@@ -158,7 +158,8 @@ func (s *State) moveObstacle(c *Child) string {
 		return "no other node can start its command; check the program, user, dir, bundles and exec.allow there, and `supnode secrets list`"
 	}
 	if other := s.awaitedSibling(s.supervisors.Get(c.Key.Supervisor), c, nil); other != nil && s.outlook(other) != outlookRecovering {
-		return fmt.Sprintf("it is the last available replica, and %s; `supnode restart %s` moves it anyway", s.describeSibling(other), c.Key)
+		return fmt.Sprintf("it is the last available replica, and %s; `supnode restart %s` moves it anyway",
+			s.describeSibling(other), c.Key)
 	}
 	return ""
 }

@@ -61,7 +61,8 @@ func (s *State) restartObstacle(n *Node, to *Restarting) string {
 		}
 	}
 	if n.Voter && servers > 1 && otherServersUp <= servers/2 {
-		return fmt.Sprintf("the cluster would have no quorum, with only %d of %d servers up; see `supnode servers list`", otherServersUp, servers)
+		return fmt.Sprintf("the cluster would have no quorum, with only %d of %d servers up; see `supnode servers list`",
+			otherServersUp, servers)
 	}
 	return ""
 }

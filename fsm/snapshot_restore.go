@@ -66,7 +66,10 @@ func restore(r io.Reader, o restoreOptions) (_ *State, err error) {
 		return nil, fmt.Errorf("not a supnode snapshot: %w", ErrCorrupt)
 	}
 	if v := magic[len(snapshotMagic)]; v == 0 || v > format.Version {
-		return nil, fmt.Errorf("snapshot requires cluster version %d, but this supnode supports at most %d: run the version that wrote it or a later one: %w", v, format.Version, ErrUnknownVersion)
+		return nil,
+			fmt.Errorf(
+				"snapshot requires cluster version %d, but this supnode supports at most %d: run the version that wrote it or a later one: %w",
+				v, format.Version, ErrUnknownVersion)
 	}
 	s := o.New()
 	b := builder{tx: s.begin()}

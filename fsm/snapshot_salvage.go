@@ -103,7 +103,11 @@ func (s *State) withoutSupervisors() (*State, error) {
 func (s *State) salvageTree(sv *supervisor, descendants []*Child) (t *tree, dropped []sup.Key) {
 	rec := sv.record
 	old := cmp.Or(s.trees.Get(rec.Name), &tree{})
-	t = &tree{treeHeader: treeHeader{Name: rec.Name, Revisions: old.Revisions, Attempted: old.Attempted, Retains: true, Completed: old.Completed}}
+	t = &tree{
+		treeHeader: treeHeader{
+			Name: rec.Name, Revisions: old.Revisions, Attempted: old.Attempted, Retains: true, Completed: old.Completed,
+		},
+	}
 	checkpoints := slices.Collect(old.detached.All())
 	// Use the children from the last stop, unless a start in progress was going to replace them.
 	if old.Retains && (old.takesRetainedChildren() || !rec.starting()) {

@@ -140,7 +140,10 @@ func (s *State) maySub(n sup.Name, c *sup.ChildSpec) *sup.Problem {
 	}
 	spec, name := *c.Supervisor, n.Sub(c.ID)
 	if n.Depth()+c.Levels() > sup.MaxDepth {
-		e := sup.FieldError{Location: "supervisor", Message: fmt.Sprintf("supervisors may be %d levels deep; %s would be deeper", sup.MaxDepth, name)}
+		e := sup.FieldError{
+			Location: "supervisor", Message: fmt.Sprintf("supervisors may be %d levels deep; %s would be deeper",
+				sup.MaxDepth, name),
+		}
 		return sup.InvalidSpec([]sup.FieldError{e})
 	}
 	spec.Name = "sub" // a placeholder, because mayRun requires a name and nested specs have none

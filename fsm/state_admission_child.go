@@ -42,7 +42,8 @@ func (s *State) checkSiblings(sv *supervisor, spec *sup.ChildSpec) *sup.Problem 
 	if set := sv.setClaiming(spec.ID); set != "" {
 		return &sup.Problem{
 			Code: sup.CodeDuplicateChild, Supervisor: sv.record.Name, Child: spec.ID,
-			Detail: fmt.Sprintf("the ID %q belongs to the replica set %q of supervisor %q; use another ID, or scale the set", spec.ID, set, sv.record.Name),
+			Detail: fmt.Sprintf("the ID %q belongs to the replica set %q of supervisor %q; use another ID, or scale the set",
+				spec.ID, set, sv.record.Name),
 		}
 	}
 	for _, id := range spec.After { // checkAfter covers the dependencies that are not replica sets

@@ -96,7 +96,8 @@ func (s *State) checkPlaceable(sv *supervisor, c *Child, next *sup.ChildSpec, ho
 	p := s.ineligibleReasons(&successor)
 	if p != nil {
 		p.Supervisor, p.Child = c.Key.Supervisor, next.ID
-		p.Detail = s.text("no node is eligible to run child %q of supervisor %q %s, so it was left running: %s", next.ID, c.Key.Supervisor, how, pendingReason(p))
+		p.Detail = s.text("no node is eligible to run child %q of supervisor %q %s, so it was left running: %s",
+			next.ID, c.Key.Supervisor, how, pendingReason(p))
 	}
 	return p
 }

@@ -67,7 +67,8 @@ func (s *State) namesToDeclare(k sup.Key, spec *sup.ChildSpec) (names []string) 
 // declared names, so that renaming a child makes neither an export nor the previous manifest restart it.
 func (s *State) asCompared(c *Child, subtree *sup.Spec) *sup.ChildSpec {
 	named := s.specWithNames(c)
-	if declared := c.LatestSpec(); named.Supervisor != declared.Supervisor && subtree != nil && len(declared.Supervisor.Diff(*subtree)) == 0 {
+	if declared := c.LatestSpec(); named.Supervisor != declared.Supervisor &&
+		subtree != nil && len(declared.Supervisor.Diff(*subtree)) == 0 {
 		return declared
 	}
 	return named

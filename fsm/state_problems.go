@@ -41,7 +41,8 @@ func (s *State) NoChild(k sup.Key) *sup.Problem {
 func (s *State) terminated(k sup.Key) *sup.Problem {
 	return &sup.Problem{
 		Code: sup.CodeChildNotFound, Supervisor: k.Supervisor, Child: k.Child,
-		Detail: s.text("child %q of supervisor %q is being terminated by another request; start it again after it is removed", k.Child, k.Supervisor),
+		Detail: s.text("child %q of supervisor %q is being terminated by another request; start it again after it is removed",
+			k.Child, k.Supervisor),
 	}
 }
 
@@ -49,7 +50,8 @@ func (s *State) terminated(k sup.Key) *sup.Problem {
 func (s *State) endedProblem(c *Child) *sup.Problem {
 	return &sup.Problem{
 		Code: sup.CodeChildNotFound, Supervisor: c.Key.Supervisor, Child: c.Key.Child,
-		Detail: s.text("child %q of supervisor %q exited (%s) and was removed because it is %s; start it again", c.Key.Child, c.Key.Supervisor,
+		Detail: s.text("child %q of supervisor %q exited (%s) and was removed because it is %s; start it again",
+			c.Key.Child, c.Key.Supervisor,
 			c.LastExit.Reason, c.Spec.Restart),
 	}
 }
@@ -83,7 +85,8 @@ func (s *State) wrongStrategy(rec *Supervisor) *sup.Problem {
 func (s *State) strategyChanged(rec *Supervisor, want sup.Strategy) *sup.Problem {
 	return &sup.Problem{
 		Code: sup.CodeWrongStrategy, Supervisor: rec.Name, Strategy: rec.Spec.Strategy,
-		Detail: s.text("cannot change the strategy of supervisor %q from %s to %s; stop it first or use another name", rec.Name, rec.Spec.Strategy, want),
+		Detail: s.text("cannot change the strategy of supervisor %q from %s to %s; stop it first or use another name",
+			rec.Name, rec.Spec.Strategy, want),
 	}
 }
 
@@ -135,7 +138,8 @@ func (s *State) supervisorStopped(rec *Supervisor) *sup.Problem {
 		text = "supervisor %q is stopping (%s); %s once it has stopped"
 	}
 	return &sup.Problem{
-		Code: sup.CodeSupervisorStopped, Supervisor: rec.Name, Reason: rec.Reason, Detail: fmt.Sprintf(text, rec.Name, rec.Reason, s.resumeHint(rec)),
+		Code: sup.CodeSupervisorStopped, Supervisor: rec.Name, Reason: rec.Reason,
+		Detail: fmt.Sprintf(text, rec.Name, rec.Reason, s.resumeHint(rec)),
 	}
 }
 
@@ -188,7 +192,9 @@ func (s *State) maxRestartsExceeded(rec *Supervisor) *sup.Problem {
 	in := rec.intensity()
 	return &sup.Problem{
 		Code: sup.CodeMaxRestartsExceeded, Supervisor: rec.Name, MaxRestarts: in.MaxRestarts, Within: in.Within,
-		Detail: s.text("supervisor %q stopped after more than %d restarts within %s; check its events and its children's logs, fix the cause, and %s", rec.Name, in.MaxRestarts, in.Within, s.resumeHint(rec)),
+		Detail: s.text(
+			"supervisor %q stopped after more than %d restarts within %s; check its events and its children's logs, fix the cause, and %s",
+			rec.Name, in.MaxRestarts, in.Within, s.resumeHint(rec)),
 	}
 }
 
@@ -230,7 +236,9 @@ func nodeInUse(n sup.NodeName, why string) *sup.Problem {
 // missing returns the problem for a child that does not exist or has not been added yet.
 func (s *State) missing(sv *supervisor, k sup.Key) *sup.Problem {
 	if sv.record.hasUnaddedChildren() && slices.ContainsFunc(sv.record.Op.Rest, func(c sup.ChildSpec) bool { return c.ID == k.Child }) {
-		return busy(fmt.Sprintf("child %q of supervisor %q has not been added yet because the supervisor is still starting; try again in a moment", k.Child, k.Supervisor), noBound)
+		return busy(fmt.Sprintf(
+			"child %q of supervisor %q has not been added yet because the supervisor is still starting; try again in a moment",
+			k.Child, k.Supervisor), noBound)
 	}
 	return s.childNotFound(k)
 }
@@ -249,7 +257,10 @@ func (s *State) nameTaken(name string, k sup.Key) *sup.Problem {
 }
 
 func keyReused() *sup.Problem {
-	return &sup.Problem{Code: sup.CodeIdempotencyKeyReused, Detail: "this idempotency key was used for another request; use a new key for a new request"}
+	return &sup.Problem{
+		Code:   sup.CodeIdempotencyKeyReused,
+		Detail: "this idempotency key was used for another request; use a new key for a new request",
+	}
 }
 
 func conflict(k sup.Key, format string, args ...any) *sup.Problem {

@@ -52,7 +52,8 @@ func (s *State) detachedRecord(sv *supervisor, c *Child) *Child {
 	if sv.record.hasTemplate() {
 		record.setOwnArgCount(len(sv.ownArgs(c))) // the template may change before it returns
 	}
-	if template := sv.record.Spec.ChildTemplate; sv.record.hasTemplate() && record.Spec.Behavior != template.Behavior && s.has(feature.RetainedKeys) {
+	if template := sv.record.Spec.ChildTemplate; sv.record.hasTemplate() &&
+		record.Spec.Behavior != template.Behavior && s.has(feature.RetainedKeys) {
 		record.Spec = new(*record.Spec)
 		// Retained keys return to a template with their behavior (templateID). A passive key may still
 		// have the behavior of an earlier template.
@@ -188,7 +189,8 @@ func (s *State) checkNestedStrategies(n sup.Name, spec *sup.Spec) *sup.Problem {
 			if s.has(feature.RetainedKeys) {
 				remedy = "give the new supervisor another ID, or first apply a manifest without this one"
 			}
-			return invalidField("strategy", "supervisor %q must remain simple_one_for_one, because its keys have saved state; %s", sub, remedy)
+			return invalidField("strategy",
+				"supervisor %q must remain simple_one_for_one, because its keys have saved state; %s", sub, remedy)
 		}
 		if p := s.checkNestedStrategies(sub, next); p != nil {
 			return p

@@ -176,7 +176,9 @@ func (s *State) CrashLoops(now time.Time) (loops []Outage) {
 	for key := range history.streaks { // any order: the result is sorted
 		if streak := history.loop(s.Child(key), now); streak != nil {
 			span := max(time.Second, streak.runs[len(streak.runs)-1].end.Sub(streak.runs[0].end).Round(time.Second))
-			loops = append(loops, Outage{key, fmt.Sprintf("it crashed %d times within %s, last with: %s", len(streak.runs), span, streak.cause)})
+			loops = append(loops, Outage{
+				key, fmt.Sprintf("it crashed %d times within %s, last with: %s", len(streak.runs), span, streak.cause),
+			})
 		}
 	}
 	slices.SortFunc(loops, func(a, b Outage) int { return cmp.Compare(a.Service.String(), b.Service.String()) })

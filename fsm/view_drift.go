@@ -70,7 +70,8 @@ func (s *State) drift(sv *supervisor, concerned map[sup.ChildID]bool, findings [
 		case sup.StatusDisconnected:
 			findings = append(findings, fmt.Sprintf("child %s is disconnected: node %s is down", c.Key, c.Node))
 		case sup.StatusBackoff:
-			findings = append(findings, fmt.Sprintf("child %s is failing; the next restart is at %s", c.Key, i.RetryAt.UTC().Format(time.RFC3339)))
+			findings = append(findings, fmt.Sprintf("child %s is failing; the next restart is at %s",
+				c.Key, i.RetryAt.UTC().Format(time.RFC3339)))
 		case sup.StatusStopped:
 			findings = append(findings, fmt.Sprintf("child %s was stopped manually and stays stopped until you restart it", c.Key))
 		default:
@@ -81,8 +82,10 @@ func (s *State) drift(sv *supervisor, concerned map[sup.ChildID]bool, findings [
 		}
 		sub := s.subtree(c)
 		if what := sub.otherChildren(c.Spec.Supervisor); what != "" {
-			findings = append(findings, fmt.Sprintf("supervisor %s is running %s, unlike its manifest; apply skips unchanged subtrees, so restart child %s of %s to reset it",
-				sub.record.Name, what, c.Key.Child, c.Key.Supervisor))
+			findings = append(findings,
+				fmt.Sprintf(
+					"supervisor %s is running %s, unlike its manifest; apply skips unchanged subtrees, so restart child %s of %s to reset it",
+					sub.record.Name, what, c.Key.Child, c.Key.Supervisor))
 		}
 		findings = s.drift(sub, nil, findings)
 	}

@@ -89,7 +89,8 @@ func (s *State) PlacementWarnings(spec *sup.Spec) (warnings []string) {
 	for m := range levels(spec) {
 		for _, c := range m.Children {
 			if declaresSet(c) && len(s.membersOf(c)) == 0 {
-				warnings = append(warnings, fmt.Sprintf("%s has per_node, but no node has its behavior and required tags", m.Name.Sub(c.ID)))
+				warnings = append(warnings,
+					fmt.Sprintf("%s has per_node, but no node has its behavior and required tags", m.Name.Sub(c.ID)))
 			}
 			c.Selector = cmp.Or(c.Selector, m.Selector, sup.LocalFirst)
 			isSecondReplica := c.ID == c.ReplicaOf+".2" // each set with several replicas has exactly one
@@ -98,7 +99,8 @@ func (s *State) PlacementWarnings(spec *sup.Spec) (warnings []string) {
 				continue
 			}
 			if k := (sup.Key{Supervisor: m.Name, Child: c.ReplicaOf}); len(warnings) < maxDrift && len(s.evaluateStart(k, c).Nodes) > 1 {
-				warnings = append(warnings, fmt.Sprintf("local_first places all replicas of %s on one node; set selector: spread to distribute them", k))
+				warnings = append(warnings,
+					fmt.Sprintf("local_first places all replicas of %s on one node; set selector: spread to distribute them", k))
 			}
 		}
 	}
@@ -150,7 +152,9 @@ func (s *State) overflow(m *sup.Spec, wouldStart func(sup.Key) bool) (unplaceabl
 		}
 		if st := s.evaluateStart(k, spec); len(st.Nodes) > 0 { // otherwise Starts reports it anyway
 			for _, n := range st.Nodes {
-				st.Why = append(st.Why, sup.NodeReason{Node: n.Name, Reason: fmt.Sprintf("max_per_node is %d, and the node would be full", limit)})
+				st.Why = append(st.Why, sup.NodeReason{
+					Node: n.Name, Reason: fmt.Sprintf("max_per_node is %d, and the node would be full", limit),
+				})
 			}
 			st.Nodes = nil
 			unplaceable = append(unplaceable, st)

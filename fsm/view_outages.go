@@ -215,7 +215,8 @@ func (s *State) mayBeDown(c *Child) bool {
 func (s *State) describeFailing(c *Child) string {
 	switch why := s.whyWaiting(c); {
 	case c.Disconnected():
-		return fmt.Sprintf("%s may still be running on %s; bring that node back, or run `supnode nodes release %[2]s` once it is off", c.Key.Child, c.Node)
+		return fmt.Sprintf("%s may still be running on %s; bring that node back, or run `supnode nodes release %[2]s` once it is off",
+			c.Key.Child, c.Node)
 	case c.Unready():
 		return fmt.Sprintf("%s is failing its readiness probe; see `supnode ps %s`", c.Key.Child, c.Key.Supervisor)
 	case c.Hanging:
@@ -227,7 +228,8 @@ func (s *State) describeFailing(c *Child) string {
 	case c.LastExit != nil:
 		exit := sup.Exit{Reason: c.LastExit.Reason, Detail: describeLoss(c.LastExit.Detail), Cause: c.LastExit.Cause}
 		if exit.Discreet().Detail != exit.Detail {
-			return fmt.Sprintf("last exit of %s: %s; see `supnode ps %s`", c.Key.Child, cmp.Or(exit.Cause, string(exit.Reason)), c.Key.Supervisor)
+			return fmt.Sprintf("last exit of %s: %s; see `supnode ps %s`",
+				c.Key.Child, cmp.Or(exit.Cause, string(exit.Reason)), c.Key.Supervisor)
 		}
 		text := fmt.Sprintf("last exit of %s: %s", c.Key.Child, cmp.Or(exit.Detail, string(exit.Reason)))
 		if c.Spec.Behavior == sup.ExecBehavior && c.lastExitFailed() {

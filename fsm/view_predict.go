@@ -103,7 +103,8 @@ func (sv *supervisor) limitedProspects(c *Child, avoid []sup.NodeName, most int)
 
 func (sv *supervisor) prospect(c *Child, avoid []sup.NodeName) Prospect {
 	p := Prospect{
-		Child: &Child{Key: c.Key, Spec: c.Spec, Order: c.Order, Wants: true, LastNode: c.LastNode, RestartCount: c.RestartCount, Toward: c.Toward,
+		Child: &Child{Key: c.Key, Spec: c.Spec, Order: c.Order, Wants: true, LastNode: c.LastNode,
+			RestartCount: c.RestartCount, Toward: c.Toward,
 			Suspect: c.Suspect, Avoid: avoid},
 		Home: sv.record.Home, Cursor: sv.record.Cursor, Selector: sv.record.selector(), Spread: sv.record.governingSpec().Spread,
 	}

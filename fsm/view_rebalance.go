@@ -143,7 +143,9 @@ func (b *balance) addMove(c *Child, from, to *nodeLoad) {
 	from.load--
 	to.load++
 	b.room.Add(c, to.node.Name, 1)
-	b.moves = append(b.moves, sup.Move{Supervisor: c.Key.Supervisor, Child: c.Key.Child, From: from.node.Name, To: to.node.Name, Incarnation: c.Inc})
+	b.moves = append(b.moves, sup.Move{
+		Supervisor: c.Key.Supervisor, Child: c.Key.Child, From: from.node.Name, To: to.node.Name, Incarnation: c.Inc,
+	})
 }
 
 // moveOne moves one child from the fullest possible node to the emptiest eligible one, and reports

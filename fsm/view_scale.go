@@ -125,7 +125,8 @@ func (c *Scale) Resize(current sup.Spec, last *sup.Spec) (sup.Spec, *sup.Problem
 func (c *Scale) find(m *sup.Spec) (int, *sup.Problem) {
 	p := &sup.Problem{
 		Code: sup.CodeChildNotFound, Supervisor: c.Set.Supervisor, Child: c.Set.Child,
-		Detail: fmt.Sprintf("the manifest of %q has no replica set %s; declare it with count and apply the manifest", topLevel(c.Set.Supervisor), c.Set),
+		Detail: fmt.Sprintf("the manifest of %q has no replica set %s; declare it with count and apply the manifest",
+			topLevel(c.Set.Supervisor), c.Set),
 	}
 	for i := 0; m != nil && i < len(m.Children); i++ {
 		switch child := &m.Children[i]; {

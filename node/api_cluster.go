@@ -198,7 +198,8 @@ func (n *Node) Backup(ctx context.Context) (io.WriterTo, error) {
 			}
 		}
 		return nil, &sup.Problem{Code: sup.CodeNotAServer, Node: n.cfg.Name,
-			Detail: fmt.Sprintf("node %s is an agent and has no replica of the state: ask a server (%s)", n.cfg.Name, strings.Join(servers, ", "))}
+			Detail: fmt.Sprintf("node %s is an agent and has no replica of the state: ask a server (%s)",
+				n.cfg.Name, strings.Join(servers, ", "))}
 	}
 	ctx, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx))
 	defer cancel()

@@ -265,5 +265,6 @@ func OtherHistory(ctx context.Context, cluster interface {
 		oldest = p.Bound
 	}
 	return &sup.Problem{Code: sup.CodeEventsCompacted, Bound: oldest, Detail: fmt.Sprintf(
-		"event %d is from another cluster or from before a restore: the newest event is %d; begin at since=%d", since, now.LastEvent, oldest-1)}
+		"event %d is from another cluster or from before a restore: the newest event is %d; begin at since=%d",
+		since, now.LastEvent, oldest-1)}
 }

@@ -54,7 +54,9 @@ func (n *Node) withFailure(err error) error {
 // defaultOnceTimeout is the timeout of a typed call that has an idempotency key but no deadline.
 const defaultOnceTimeout = actor.DefaultCallTimeout - pause.ReplyMargin
 
-func (n *Node) call(ctx context.Context, k sup.Key, in actor.Incoming, timeout time.Duration) (reply json.RawMessage, noEffect bool, err error) {
+func (n *Node) call(
+	ctx context.Context, k sup.Key, in actor.Incoming, timeout time.Duration,
+) (reply json.RawMessage, noEffect bool, err error) {
 	withTimeout := context.WithTimeout
 	if timeout == actor.DefaultCallTimeout || timeout == defaultOnceTimeout {
 		withTimeout = n.withDefaultTimeout
@@ -63,7 +65,9 @@ func (n *Node) call(ctx context.Context, k sup.Key, in actor.Incoming, timeout t
 	defer cancel()
 	reply, err = n.courier.CallJSON(within, actor.RefTo(string(k.Supervisor), string(k.Child)).PinnedTo(in.Incarnation), in)
 	if err != nil && ctx.Err() != nil {
-		return nil, false, request.OutcomeUnknown(k, fmt.Sprintf("the call of %s was canceled before child %s answered: it may have been handled and is not retried", in.Type, k))
+		return nil, false, request.OutcomeUnknown(k,
+			fmt.Sprintf("the call of %s was canceled before child %s answered: it may have been handled and is not retried",
+				in.Type, k))
 	}
 	return reply, courier.HadNoEffect(err), messageError(k, in, err, timeout)
 }
@@ -163,18 +167,23 @@ func messageProblem(k sup.Key, typ string, err error, timeout time.Duration) *su
 		return invalidMessage(k, wrong)
 	case errors.As(err, &wrong):
 	case errors.Is(err, actor.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
-		p.Code, p.Detail = sup.CodeCallTimeout, fmt.Sprintf("child %s did not answer %s within %s; it may still handle the call", k, typ, timeout)
+		p.Code, p.Detail = sup.CodeCallTimeout,
+			fmt.Sprintf("child %s did not answer %s within %s; it may still handle the call", k, typ, timeout)
 		if errors.Is(err, actor.ErrTimeout) && err.Error() != actor.ErrTimeout.Error() {
-			p.Detail = fmt.Sprintf("child %s did not answer %s within %s: %s", k, typ, timeout, strings.TrimPrefix(err.Error(), actor.ErrTimeout.Error()+": "))
+			p.Detail = fmt.Sprintf("child %s did not answer %s within %s: %s",
+				k, typ, timeout, strings.TrimPrefix(err.Error(), actor.ErrTimeout.Error()+": "))
 		}
 	case errors.Is(err, actor.ErrOutcomeUnknown):
-		p.Code, p.Detail = sup.CodeOutcomeUnknown, fmt.Sprintf("child %s stopped or lost its node while handling %s (%s); the message is not retried", k, typ, err)
+		p.Code, p.Detail = sup.CodeOutcomeUnknown,
+			fmt.Sprintf("child %s stopped or lost its node while handling %s (%s); the message is not retried",
+				k, typ, err)
 	case errors.Is(err, actor.ErrClosed): // a client may try another node
 		return sup.ShuttingDown("")
 	case errors.As(err, &known):
 		return known
 	case errors.Is(err, actor.ErrBusy):
-		p.Code, p.Bound, p.Detail = sup.CodeBusy, actor.DefaultMailbox, fmt.Sprintf("too many messages are queued for child %s; try again in a moment", k)
+		p.Code, p.Bound, p.Detail = sup.CodeBusy, actor.DefaultMailbox,
+			fmt.Sprintf("too many messages are queued for child %s; try again in a moment", k)
 	case errors.Is(err, actor.ErrGone):
 		p.Detail = fmt.Sprintf("child %s is not running, so nothing was queued (%s)", k, err)
 	}
@@ -196,7 +205,9 @@ func invalidMessage(k sup.Key, e *actor.MessageError) *sup.Problem {
 // first result to every caller with that key. It is for changes that Do cannot express, such as
 // TransferLeadership. request identifies the operation and its arguments; reusing a key with
 // another request fails with idempotency_key_reused.
-func (n *Node) Once(ctx context.Context, key string, request []byte, run func(context.Context) (json.RawMessage, error)) (json.RawMessage, error) {
+func (n *Node) Once(
+	ctx context.Context, key string, request []byte, run func(context.Context) (json.RawMessage, error),
+) (json.RawMessage, error) {
 	if key == "" {
 		return run(ctx)
 	}

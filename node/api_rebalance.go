@@ -14,7 +14,9 @@ import (
 func (n *Node) Rebalance(ctx context.Context, o sup.RebalanceOptions) ([]sup.Move, error) {
 	limit := cmp.Or(o.Max, fsm.MaxMoves)
 	if limit < 1 || limit > fsm.MaxMoves {
-		return nil, sup.InvalidSpec([]sup.FieldError{{Location: "max", Message: fmt.Sprintf("%d is not between 1 and %d", limit, fsm.MaxMoves)}})
+		return nil, sup.InvalidSpec([]sup.FieldError{
+			{Location: "max", Message: fmt.Sprintf("%d is not between 1 and %d", limit, fsm.MaxMoves)},
+		})
 	}
 	if o.DryRun {
 		plan, err := n.Read(ctx, Query{Kind: QueryRebalance, Limit: limit})

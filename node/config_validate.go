@@ -111,7 +111,8 @@ func (v *validation) reach() {
 		// (P2).
 		for i, s := range v.Servers {
 			if !textutil.IsLoopback(s.Addr) {
-				v.wrong("rpc.advertise", "%s is a loopback address, but cluster.servers[%d] is at %s: set an address that other hosts can reach",
+				v.wrong("rpc.advertise",
+					"%s is a loopback address, but cluster.servers[%d] is at %s: set an address that other hosts can reach",
 					v.RPC.Advertise, i, s.Addr)
 				break
 			}
@@ -120,7 +121,8 @@ func (v *validation) reach() {
 	if !v.voter() {
 		for i, s := range v.Servers {
 			if s.Addr != "" && (s.Addr == v.RPC.Listen || s.Addr == v.RPC.Advertise) {
-				v.wrong("node.name", "%q is not in cluster.servers, but its address %s belongs to cluster.servers[%d] (%q): one of the names is mistyped",
+				v.wrong("node.name",
+					"%q is not in cluster.servers, but its address %s belongs to cluster.servers[%d] (%q): one of the names is mistyped",
 					v.Name, s.Addr, i, s.Name)
 			}
 		}
@@ -128,7 +130,8 @@ func (v *validation) reach() {
 	if v.RPC.TLS == nil && !v.RPC.Insecure {
 		for _, a := range []struct{ field, addr string }{{"rpc.listen", v.RPC.Listen}, {"rpc.advertise", v.RPC.Advertise}} {
 			if a.addr != "" && !textutil.IsLoopback(a.addr) {
-				v.wrong(a.field, "%s is not a loopback address: set rpc.tls {ca, cert, key}, or rpc.insecure: true on an isolated test network", a.addr)
+				v.wrong(a.field,
+					"%s is not a loopback address: set rpc.tls {ca, cert, key}, or rpc.insecure: true on an isolated test network", a.addr)
 				break
 			}
 		}
@@ -176,9 +179,12 @@ func (v *validation) containers() {
 		first, _, hasPath := strings.Cut(glob, "/")
 		switch {
 		case first == "" || (guardian.Allow{"/" + glob}).Check() != nil:
-			v.wrong("exec.containers.images", "%q is not a valid glob; * matches within a path element, and ** as a whole element across elements", glob)
+			v.wrong("exec.containers.images",
+				"%q is not a valid glob; * matches within a path element, and ** as a whole element across elements",
+				glob)
 		case strings.ContainsAny(path.Base(glob), ":@"), !hasPath && glob != "**" && glob != podman.Uploaded:
-			v.wrong("exec.containers.images", "%q matches no image; give the registry and path without a tag, such as docker.io/library/nginx", glob)
+			v.wrong("exec.containers.images",
+				"%q matches no image; give the registry and path without a tag, such as docker.io/library/nginx", glob)
 		}
 	}
 	for _, glob := range c.Volumes {
@@ -223,7 +229,9 @@ func (c Config) checkStoredData() error {
 	case !hadRaft && !c.voter():
 		return nil
 	case errors.Is(err, os.ErrNotExist) && len(c.Servers) == 1: // it would found another cluster
-		return fmt.Errorf("cluster.servers lists only this node, which is an agent; list the servers, and promote it with `supnode servers add %s`", c.Name)
+		return fmt.Errorf(
+			"cluster.servers lists only this node, which is an agent; list the servers, and promote it with `supnode servers add %s`",
+			c.Name)
 	case errors.Is(err, os.ErrNotExist):
 		return nil
 	}
@@ -232,7 +240,8 @@ func (c Config) checkStoredData() error {
 		return err
 	}
 	if took := time.Since(began); took > maxLoadTime {
-		return fmt.Errorf("loading %s took %s, which leaves too little of the lease; try again when the host is less busy", dir, took.Round(time.Second))
+		return fmt.Errorf("loading %s took %s, which leaves too little of the lease; try again when the host is less busy",
+			dir, took.Round(time.Second))
 	}
 	return nil
 }

@@ -14,7 +14,8 @@ import (
 func (n *Node) logDrift(ctx context.Context, m sup.Spec) {
 	a, err := n.Read(ctx, Query{Kind: QueryChanges, Manifest: &m})
 	if err == nil && len(a.Changes) > 0 {
-		n.log.Warn("supervisor differs from the config file and was not changed", "supervisor", m.Name, "changes", summarizeChanges(a.Changes), "fix", n.driftFix())
+		n.log.Warn("supervisor differs from the config file and was not changed",
+			"supervisor", m.Name, "changes", summarizeChanges(a.Changes), "fix", n.driftFix())
 	}
 }
 
@@ -37,7 +38,8 @@ func (s *server) configDrift() (words []string) {
 			}
 		})
 		if len(changes) > 0 {
-			words = append(words, fmt.Sprintf("supervisor %s differs from the config file (pending: %s): %s", m.Name, summarizeChanges(changes), s.node.driftFix()))
+			words = append(words, fmt.Sprintf("supervisor %s differs from the config file (pending: %s): %s",
+				m.Name, summarizeChanges(changes), s.node.driftFix()))
 		}
 	}
 	return words

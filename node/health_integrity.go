@@ -17,10 +17,12 @@ import (
 const stalledAfter, corruptionMemory = 5 * time.Second, time.Hour
 
 var (
-	descSnapshotInvalid = describe("raft_snapshot_invalid", "1 if the last snapshot would not load and was discarded, so the Raft log keeps growing.")
-	descCorruptions     = describe("raft_corruptions_total", "Damaged log entries and snapshots found on this server's disk while it was running.")
-	descWriting         = describe("raft_write_pending_seconds", "Age of the oldest write to the Raft log that has not reached the disk.")
-	descDiverged        = describe("raft_diverged_peers", "Other servers whose replicated state differs from this server's.")
+	descSnapshotInvalid = describe("raft_snapshot_invalid",
+		"1 if the last snapshot would not load and was discarded, so the Raft log keeps growing.")
+	descCorruptions = describe("raft_corruptions_total",
+		"Damaged log entries and snapshots found on this server's disk while it was running.")
+	descWriting  = describe("raft_write_pending_seconds", "Age of the oldest write to the Raft log that has not reached the disk.")
+	descDiverged = describe("raft_diverged_peers", "Other servers whose replicated state differs from this server's.")
 )
 
 func (s *server) collectIntegrity(to chan<- prometheus.Metric) {
@@ -62,14 +64,16 @@ func (s *server) divergence() string {
 func (s *server) missingLog() string {
 	log := store.Path(s.node.id.RaftDir())
 	if _, err := os.Lstat(log); errors.Is(err, fs.ErrNotExist) {
-		return fmt.Sprintf("%s was removed while in use and will be lost when the process exits: copy it from /proc/%d/fd first", log, os.Getpid())
+		return fmt.Sprintf("%s was removed while in use and will be lost when the process exits: copy it from /proc/%d/fd first",
+			log, os.Getpid())
 	}
 	return ""
 }
 
 func (s *server) stalledWrite(limit time.Duration) string {
 	if writing, _ := s.replica.Store.Writing(); writing >= limit {
-		return fmt.Sprintf("stalled: a write to %s has been pending for %s", store.Path(s.node.id.RaftDir()), writing.Round(time.Millisecond))
+		return fmt.Sprintf("stalled: a write to %s has been pending for %s",
+			store.Path(s.node.id.RaftDir()), writing.Round(time.Millisecond))
 	}
 	return ""
 }

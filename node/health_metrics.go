@@ -38,16 +38,23 @@ func newMetrics(n *Node) *metrics {
 		runs: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "supnode_schedule_runs_total",
 			Help: "Finished and skipped runs of scheduled children, by outcome."}, []string{"status"}),
 		failover: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "supnode_failover_seconds",
-			Help: "Failover duration by phase: election (no leader) or restart (node failure to child running).", Buckets: seconds}, []string{"phase"}),
+			Help:    "Failover duration by phase: election (no leader) or restart (node failure to child running).",
+			Buckets: seconds}, []string{"phase"}),
 	}
-	m.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), collector{n}, &problemCollector{node: n})
+	m.registry.MustRegister(collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), collector{n}, &problemCollector{node: n})
 	for _, phase := range []string{phaseElection, phaseRestart} {
 		m.failover.WithLabelValues(phase)
 	}
-	for _, t := range []sup.EventType{sup.EventChildRestarted, sup.EventChildMigrated, sup.EventNodeFailureDetected, sup.EventLeaderChanged, sup.EventRestartIntensityExceeded} {
+	for _, t := range []sup.EventType{
+		sup.EventChildRestarted, sup.EventChildMigrated, sup.EventNodeFailureDetected,
+		sup.EventLeaderChanged, sup.EventRestartIntensityExceeded,
+	} {
 		m.events.WithLabelValues(string(t))
 	}
-	for _, s := range []sup.RunStatus{sup.RunSucceeded, sup.RunFailed, sup.RunTimedOut, sup.RunLost, sup.RunCancelled, sup.RunSkipped, sup.RunMissed} {
+	for _, s := range []sup.RunStatus{
+		sup.RunSucceeded, sup.RunFailed, sup.RunTimedOut, sup.RunLost, sup.RunCancelled, sup.RunSkipped, sup.RunMissed,
+	} {
 		m.runs.WithLabelValues(string(s))
 	}
 	return m
@@ -209,7 +216,8 @@ func (l collector) actors(to chan<- prometheus.Metric, gauge func(*prometheus.De
 	s, m := l.n.actors.Stats(), l.n.courier.Stats()
 	gauge(descActors, float64(s.Actors))
 	gauge(descHanging, float64(len(l.n.actors.Hanging(actor.HangAfter))))
-	for d, v := range map[*prometheus.Desc]uint64{descBusy: s.Busy, descSent: m.Sent, descReceived: m.Received, descLostCasts: s.Lost + m.Lost, descUnhandled: s.Unhandled,
+	for d, v := range map[*prometheus.Desc]uint64{descBusy: s.Busy, descSent: m.Sent, descReceived: m.Received,
+		descLostCasts: s.Lost + m.Lost, descUnhandled: s.Unhandled,
 		descAlarmFailures: s.AlarmFailures} {
 		to <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(v))
 	}

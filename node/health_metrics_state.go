@@ -98,7 +98,8 @@ var (
 	descLastSuccess = describe("schedule_last_success_timestamp_seconds",
 		"End of the last successful run, or 0. "+seriesLimit, "supervisor", "child")
 	descJobFailed = describe("schedule_failed",
-		"1 if the last run failed, timed out, was lost or missed its start deadline, unless the schedule is paused. "+seriesLimit, "supervisor", "child")
+		"1 if the last run failed, timed out, was lost or missed its start deadline, unless the schedule is paused. "+
+			seriesLimit, "supervisor", "child")
 	descJobWaiting = describe("schedule_waiting",
 		"1 if a run is waiting because no node can take it. "+seriesLimit, "supervisor", "child")
 )

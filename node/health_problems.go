@@ -88,7 +88,8 @@ func (n *Node) remoteProblems(ctx context.Context, nodes []sup.NodeInfo) []NodeP
 		err := n.port.Call(call, m.Addr, m.Name, methodProblems, struct{}{}, &found)
 		if err != nil && !peers.IsUnsupported(err) && ctx.Err() == nil {
 			return []NodeProblem{completeProblem(health.Unreachable, health.Problem{Node: m.Name, Detail: fmt.Sprintf(
-				"it does not answer %s at %s, so its ports and logs may be unavailable; check rpc.advertise and firewalls: %v", n.cfg.Name, m.Addr, err)})}
+				"it does not answer %s at %s, so its ports and logs may be unavailable; check rpc.advertise and firewalls: %v",
+				n.cfg.Name, m.Addr, err)})}
 		}
 		found = found[:min(len(found), 10*maxProblemsPerKind)]
 		for i := range found {
@@ -138,7 +139,9 @@ func (c *problemCollector) survey(ctx context.Context) []NodeProblem {
 	if time.Now().After(c.next) {
 		if nodes, err := c.node.Nodes(ctx); err == nil {
 			c.surveyed = append(c.node.clusterProblems(ctx, service.Surveyed),
-				slices.DeleteFunc(c.node.remoteProblems(ctx, nodes), func(p NodeProblem) bool { return p.Kind != health.Unreachable.Name })...)
+				slices.DeleteFunc(c.node.remoteProblems(ctx, nodes), func(p NodeProblem) bool {
+					return p.Kind != health.Unreachable.Name
+				})...)
 			c.next = time.Now().Add(surveyInterval * time.Duration(1+len(nodes)/20))
 		}
 	}

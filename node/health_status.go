@@ -27,14 +27,18 @@ const minFree = 64 << 20
 
 // Status returns this node's local view without contacting other nodes.
 func (n *Node) Status() Status {
-	s := Status{Node: n.cfg.Name, Role: "agent", Leader: n.router.LeaderName(), Servers: n.servers(), Version: n.cfg.Version, Arch: runtime.GOARCH}
+	s := Status{
+		Node: n.cfg.Name, Role: "agent", Leader: n.router.LeaderName(), Servers: n.servers(),
+		Version: n.cfg.Version, Arch: runtime.GOARCH,
+	}
 	if server := n.server(); server != nil {
 		s.Role = "follower"
 		if server.replica.Leads() {
 			s.Role = "leader"
 		}
 		s.Peers = server.members.Servers()
-		s.Term, s.CommitIndex, s.AppliedIndex = server.replica.Raft.CurrentTerm(), server.replica.Raft.CommitIndex(), server.replica.FSM.Index()
+		s.Term, s.CommitIndex, s.AppliedIndex = server.replica.Raft.CurrentTerm(),
+			server.replica.Raft.CommitIndex(), server.replica.FSM.Index()
 		s.Apart = server.configDrift()
 		s.Bundles, s.Secrets = n.bundles.Problems(), n.secrets.MissingKeys()
 		server.replica.FSM.View(func(state *fsm.State) {
@@ -104,7 +108,8 @@ func (n *Node) Ready() Ready {
 	if a.Leaving && a.Over {
 		check("lease", false, "the node has left the cluster; restart supnode to rejoin")
 	} else if a.Live && left > 0 {
-		check("lease", true, "session %s, %s left, %s", a.Session, left.Round(time.Millisecond), textutil.Count(a.Children, "child", "children"))
+		check("lease", true, "session %s, %s left, %s",
+			a.Session, left.Round(time.Millisecond), textutil.Count(a.Children, "child", "children"))
 	} else if a.Waiting {
 		check("lease", false, "no lease until the previous one expires: the host has rebooted, or the data directory was copied")
 	} else if a.Keeps > 0 {

@@ -118,7 +118,9 @@ func (a adapter) AuthorizeStrictly(ctx context.Context, from sup.NodeName, needs
 		return a.Permit(rpc.ForClient(ctx, rpc.Client{Token: client.Token, Role: needs}))
 	case !a.isServerOrLeader(from):
 		return &sup.Problem{Code: sup.CodeForbidden, Node: from,
-			Detail: fmt.Sprintf("this request needs the role %s, which agent %s lacks; use a token, or a server's admin socket", needs, from)}
+			Detail: fmt.Sprintf(
+				"this request needs the role %s, which agent %s lacks; use a token, or a server's admin socket",
+				needs, from)}
 	}
 	return nil
 }

@@ -155,7 +155,10 @@ func (n *Node) awaitEvents(ctx context.Context, since uint64, d time.Duration) e
 		return nil
 	}
 	if !n.events.Acquire(MaxWatchers) {
-		return &sup.Problem{Code: sup.CodeBusy, Node: n.cfg.Name, Bound: MaxWatchers, Detail: "too many clients are waiting for events on this node"}
+		return &sup.Problem{
+			Code: sup.CodeBusy, Node: n.cfg.Name, Bound: MaxWatchers,
+			Detail: "too many clients are waiting for events on this node",
+		}
 	}
 	defer n.events.Release()
 	return n.awaitEventsWithoutSlot(ctx, since, d)

@@ -73,7 +73,11 @@ func (n *Node) containerEngine() (*podman.Engine, error) {
 		return nil, nil
 	}
 	dir, err := filepath.Abs(n.cfg.DataDir)
-	c := podman.Config{DataDir: dir, Allows: func(repository string) bool { return globs.Permits("/" + repository) }, Log: n.log.Named("images")}
+	c := podman.Config{
+		DataDir: dir, Allows: func(repository string) bool {
+			return globs.Permits("/" + repository)
+		}, Log: n.log.Named("images"),
+	}
 	c.Needed = func(ctx context.Context) ([]sup.Image, error) { return n.images.Needed(ctx) }
 	if n.cfg.Exec.Uploads != "" {
 		c.Unpack = func(ctx context.Context, d sup.Digest) (string, func(), error) {

@@ -35,7 +35,9 @@ func (n *Node) ExportVolume(ctx context.Context, volume sup.Key) (write func(io.
 
 // ImportVolume makes a tar archive the current copy of a volume on a node, and retires the other copies.
 // disowned is set if the node could not keep the files' owners because it does not run as root.
-func (n *Node) ImportVolume(ctx context.Context, volume sup.Key, to sup.NodeName, archive io.Reader) (_ sup.VolumeInfo, disowned bool, err error) {
+func (n *Node) ImportVolume(
+	ctx context.Context, volume sup.Key, to sup.NodeName, archive io.Reader,
+) (_ sup.VolumeInfo, disowned bool, err error) {
 	return n.volumes.Import(ctx, volume, to, archive)
 }
 

@@ -236,7 +236,8 @@ func clusterInfo(s *fsm.State, change *fsm.Set) *sup.ClusterInfo {
 		set = set.With(change)
 	}
 	c := &sup.ClusterInfo{ID: s.Cluster(), Version: s.Version(), Latest: format.Version, Older: s.Older(format.Version),
-		HeartbeatInterval: sup.Duration(set.HeartbeatInterval), LeaseTTL: sup.Duration(set.LeaseTTL), FastFailover: set.FastFailover, EventHistory: set.EventHistory,
+		HeartbeatInterval: sup.Duration(set.HeartbeatInterval), LeaseTTL: sup.Duration(set.LeaseTTL),
+		FastFailover: set.FastFailover, EventHistory: set.EventHistory,
 		NodeLostAfter: sup.Duration(set.Lease().Wait()).Round(time.Millisecond)}
 	if feature.RetainedTrees.In(s.Version()) {
 		c.RetainedBytes, c.RetainedInUse = set.RetentionLimit(), s.RetainedBytes()

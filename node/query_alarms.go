@@ -94,7 +94,10 @@ func describeAlarms(k sup.Key, stored *fsm.Alarms) (infos []sup.AlarmInfo, err e
 	}
 	ready := alarm.Ready(pending)
 	for _, a := range pending {
-		info := sup.AlarmInfo{Supervisor: k.Supervisor, Child: k.Child, Name: a.Name, Type: a.Type, At: a.At, Attempts: a.Attempts, LastError: a.Error}
+		info := sup.AlarmInfo{
+			Supervisor: k.Supervisor, Child: k.Child, Name: a.Name, Type: a.Type,
+			At: a.At, Attempts: a.Attempts, LastError: a.Error,
+		}
 		if a.IsMessage() {
 			info.To = a.To.String()
 		}

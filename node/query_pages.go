@@ -29,7 +29,9 @@ func (a Answer) Bytes() (size int) {
 
 // childrenPage returns up to limit matching children after the cursor, in about room bytes. Reading
 // copies them, so it sizes each step to the remaining room.
-func childrenPage(s *fsm.State, of sup.Name, after string, limit, room int, keep func(*sup.ChildInfo) bool) (infos []sup.ChildInfo, next string) {
+func childrenPage(
+	s *fsm.State, of sup.Name, after string, limit, room int, keep func(*sup.ChildInfo) bool,
+) (infos []sup.ChildInfo, next string) {
 	size, step := 0, 1
 	for next = after; ; {
 		var more []sup.ChildInfo
@@ -64,7 +66,9 @@ func replicasPage(s *fsm.State, q Query, limit int, keep func(*sup.ChildInfo) bo
 
 // allChildrenPage is childrenPage over all supervisors in creation order. Its cursor combines the
 // next child's supervisor with the preceding child.
-func allChildrenPage(s *fsm.State, after string, limit int, keep func(*sup.ChildInfo) bool) (infos []sup.ChildInfo, next string, err error) {
+func allChildrenPage(
+	s *fsm.State, after string, limit int, keep func(*sup.ChildInfo) bool,
+) (infos []sup.ChildInfo, next string, err error) {
 	of, child := after, ""
 	if i := strings.LastIndexByte(after, '-'); i >= 0 {
 		of, child = after[:i], after[i+1:]

@@ -99,12 +99,18 @@ func PrepareRecovery(ctx context.Context, o RecoveryOptions) (_ *Recovery, err e
 		return nil, err
 	}
 	if empty && (o.Node == "" || o.From == "") {
-		return nil, fmt.Errorf("%s is not a node's data_dir: use that of a stopped server, or pass --node to restore a snapshot into a new directory", o.Dir)
+		return nil,
+			fmt.Errorf(
+				"%s is not a node's data_dir: use that of a stopped server, or pass --node to restore a snapshot into a new directory",
+				o.Dir)
 	}
 	if err := finishSwap(filepath.Join(o.Dir, identity.RaftDir)); err != nil {
 		return nil, err
 	}
-	r := &Recovery{Cluster: recovery.NewClusterID(), Settled: fsm.HeldFor, Node: o.Node, disk: identity.Options{Dir: o.Dir, Name: o.Node, Wait: -1}}
+	r := &Recovery{
+		Cluster: recovery.NewClusterID(), Settled: fsm.HeldFor, Node: o.Node,
+		disk: identity.Options{Dir: o.Dir, Name: o.Node, Wait: -1},
+	}
 	r.fsm = fsm.Options{ShareSpecs: true}.NewFSM(hclog.NewNullLogger(), func(err error) { r.lost = err })
 	r.salvage, r.before = o.Salvage, o.Before
 	defer func() {
@@ -356,7 +362,10 @@ func (r *Recovery) write(dir string, now time.Time) error {
 	var term uint64
 	r.fsm.View(func(s *fsm.State) { term = max(r.Term, r.voted, s.Term()) + 1 })
 	index := max(r.Index, r.fsm.Index()) + 1
-	if err := r.fsm.Recover(fsm.Recovery{Cluster: r.Cluster, Node: r.Node, ID: r.id.ID(), Raft: disk, Index: index, Gen: r.gen, Wall: now.UnixNano(), Other: r.id.Cluster()}); err != nil {
+	if err := r.fsm.Recover(fsm.Recovery{
+		Cluster: r.Cluster, Node: r.Node, ID: r.id.ID(), Raft: disk, Index: index,
+		Gen: r.gen, Wall: now.UnixNano(), Other: r.id.Cluster(),
+	}); err != nil {
 		return err
 	}
 	st, err := r.open(dir)
@@ -364,7 +373,9 @@ func (r *Recovery) write(dir string, now time.Time) error {
 		return err
 	}
 	conf := raft.Configuration{Servers: []raft.Server{{ID: id, Address: raft.ServerAddress(id)}}}
-	err = errors.Join(st.Stable().SetUint64([]byte("CurrentTerm"), term), replica.SaveMembership(st.Stable(), replica.Membership{ID: id}), replica.Save(st.Stable(), recovery.RecordKey, r.next))
+	err = errors.Join(st.Stable().SetUint64([]byte("CurrentTerm"), term),
+		replica.SaveMembership(st.Stable(), replica.Membership{ID: id}),
+		replica.Save(st.Stable(), recovery.RecordKey, r.next))
 	if err == nil {
 		err = r.snapshot(st, index, term, conf)
 	}

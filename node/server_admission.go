@@ -59,7 +59,8 @@ func (s *server) checkSettings(ctx context.Context, c *fsm.Set) *sup.Problem {
 	var why string
 	switch least := next.Lease().Least(int64(longest)); {
 	case lower && len(silent) > 0: // its timeout is unknown
-		why = fmt.Sprintf("lowering it requires all servers, but %s did not answer: start it or run `supnode servers rm %s`, then retry", textutil.List(silent), silent[0])
+		why = fmt.Sprintf("lowering it requires all servers, but %s did not answer: start it or run `supnode servers rm %s`, then retry",
+			textutil.List(silent), silent[0])
 	case lower && slowDisk != "":
 		why, slow = slowDisk, nil // no restart helps
 	case len(slow) == 0:
@@ -74,7 +75,12 @@ func (s *server) checkSettings(ctx context.Context, c *fsm.Set) *sup.Problem {
 	default:
 		why = fmt.Sprintf("an election could outlast it until the servers have restarted: %s, then retry", restartAdvice(slow, version))
 	}
-	p := sup.InvalidSpec([]sup.FieldError{{Location: "lease_ttl", Message: fmt.Sprintf("%s is too short for now: %s", sup.Of(time.Duration(next.LeaseTTL)), why)}})
+	p := sup.InvalidSpec([]sup.FieldError{
+		{
+			Location: "lease_ttl", Message: fmt.Sprintf("%s is too short for now: %s",
+				sup.Of(time.Duration(next.LeaseTTL)), why),
+		},
+	})
 	if len(silent) == 0 && feature.NextLease.In(version) {
 		for _, name := range slices.Sorted(slices.Values(slow)) {
 			p.Reasons = append(p.Reasons, sup.NodeReason{Node: sup.NodeName(name), Reason: "an election could outlast it"})

@@ -32,7 +32,10 @@ func (s *server) handleTransfer(ctx context.Context, req transferRequest) (sup.N
 	case req.To == s.node.cfg.Name:
 		return req.To, nil
 	case len(s.election.OtherVoters()) == 0:
-		return "", &sup.Problem{Code: sup.CodeNodeUnreachable, Detail: fmt.Sprintf("cannot transfer leadership: %s is the only server", s.node.cfg.Name)}
+		return "", &sup.Problem{
+			Code: sup.CodeNodeUnreachable, Detail: fmt.Sprintf("cannot transfer leadership: %s is the only server",
+				s.node.cfg.Name),
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx))
 	defer cancel()

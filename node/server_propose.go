@@ -111,7 +111,8 @@ func (s *server) CheckVersion(cmd fsm.Command) error {
 	p.Detail = fmt.Sprintf("%s requires a newer cluster version, which all nodes support: run `supnode cluster upgrade`, then retry", place)
 	if len(older) > 0 {
 		p.Node = older[0].Node
-		p.Detail = fmt.Sprintf("%s is not supported by %s: install this version of supnode on every node, run `supnode cluster upgrade`, then retry",
+		p.Detail = fmt.Sprintf(
+			"%s is not supported by %s: install this version of supnode on every node, run `supnode cluster upgrade`, then retry",
 			place, fsm.Names(older))
 	}
 	return p

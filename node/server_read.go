@@ -95,7 +95,10 @@ func (s *server) dryRun(ctx context.Context, q Query) (Answer, error) {
 	if q.PullImages {
 		mode = admission.DryRun
 	}
-	apply := &fsm.ApplyManifest{Spec: *q.Manifest, KeepImages: q.KeepImages, Pull: q.Pull, NewVolumes: q.NewVolumes, AllowDataLoss: q.AllowDataLoss}
+	apply := &fsm.ApplyManifest{
+		Spec: *q.Manifest, KeepImages: q.KeepImages, Pull: q.Pull,
+		NewVolumes: q.NewVolumes, AllowDataLoss: q.AllowDataLoss,
+	}
 	var version int
 	s.replica.FSM.View(func(state *fsm.State) { version = state.Version() })
 	if err := request.CheckSchedules(fsm.Command{ApplyManifest: apply}, version); err != nil {

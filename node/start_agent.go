@@ -118,7 +118,8 @@ func (n *Node) startAgent(h *inplace.Handover) (err error) {
 		Agent: agent.Config{
 			Node: n.cfg.Name, ID: n.id.ID(), Instance: n.id.Instance(), Loopback: loopback.ID(),
 			Addr: n.port.Advertise(), Admin: n.cfg.Admin, Voter: n.server() != nil, Tags: n.cfg.tags(),
-			Level: format.Version, Settings: n.cfg.settings(), Lease: n.peers.Lease(), Gen: n.id.Gen(), Crash: n.recordCrash(), Seed: rand.Uint64(),
+			Level: format.Version, Settings: n.cfg.settings(), Lease: n.peers.Lease(),
+			Gen: n.id.Gen(), Crash: n.recordCrash(), Seed: rand.Uint64(),
 		},
 		Clock: n.clock, Connector: n.router, Remember: n.remember, Exit: n.cfg.Exit, Logger: n.log.Named("agent"),
 	})
@@ -136,8 +137,10 @@ func (n *Node) startAgent(h *inplace.Handover) (err error) {
 	}
 	c := guardian.Config{
 		Node: n.cfg.Name, NodeID: n.id.ID(), DataDir: n.cfg.DataDir, Logs: n.logs, Lock: n.guard, Listener: n.port.Socket(), Crash: n.crash,
-		Allow: n.cfg.Exec.Allow, DenyEnv: n.cfg.Exec.DenyEnv, Users: n.cfg.Exec.Users, Isolation: guardian.Isolation(n.cfg.Exec.Isolation), Cgroup: n.cfg.Exec.Cgroup,
-		Containers: n.images.Engine, Volumes: n.cfg.Exec.Containers.Volumes, Network: guardianNetwork{n.publisher, n.failures}, NamedVolumes: n.volumes,
+		Allow: n.cfg.Exec.Allow, DenyEnv: n.cfg.Exec.DenyEnv, Users: n.cfg.Exec.Users,
+		Isolation: guardian.Isolation(n.cfg.Exec.Isolation), Cgroup: n.cfg.Exec.Cgroup,
+		Containers: n.images.Engine, Volumes: n.cfg.Exec.Containers.Volumes,
+		Network: guardianNetwork{n.publisher, n.failures}, NamedVolumes: n.volumes,
 		Bundles: n.guardianBundles(), Door: n.commands.ServeChildSocket, Logger: n.log.Named("exec"),
 		MemoryReserve: cmp.Or(n.cfg.Exec.MemoryReserve, defaultMemoryReserve),
 	}
@@ -199,7 +202,8 @@ func (n *Node) useBehaviors() {
 	r := behaviors.Start(behaviors.Config{
 		Node: n.cfg.Name, Registry: registry, Clock: n.clock, Router: n.courier, ActorLogger: log,
 		Monitor: monitors.Monitor, Observe: monitors.Observe, Passivate: n.passivate, Queues: n.queuesMessages,
-		Keep: n.saveActorCheckpoint, KeepAlarms: n.saveActorAlarms, SendOnce: n.sendOnce, Cluster: n, Now: n.now, Encode: n.cfg.EncodeMessages,
+		Keep: n.saveActorCheckpoint, KeepAlarms: n.saveActorAlarms, SendOnce: n.sendOnce,
+		Cluster: n, Now: n.now, Encode: n.cfg.EncodeMessages,
 		Logger: n.log.Named("actors"), Rollbacks: func() bool { return feature.Rollbacks.In(n.version()) },
 	}, n.agent.Sink)
 	n.actors = r.System()
@@ -229,8 +233,11 @@ func (d courierDirectory) Pauses() *pause.Clock { return d.pauses }
 // Raft timeouts from this lease.
 func (n *Node) remember(learned agent.Remember) error {
 	n.peers.SetLease(learned.Lease)
-	if s := n.server(); s != nil && learned.Lease.Margin(n.port.RoundTrip()) >= 0 && !learned.Lease.Outlasts(int64(s.replica.Timeout)) { // it was down when the TTL was lowered
-		n.log.Warn("restart this server: its election timeout is based on a previous lease_ttl and could outlast the leases", "lease_ttl", time.Duration(learned.Lease.TTL))
+	// it was down when the TTL was lowered
+	if s := n.server(); s != nil && learned.Lease.Margin(n.port.RoundTrip()) >= 0 &&
+		!learned.Lease.Outlasts(int64(s.replica.Timeout)) {
+		n.log.Warn("restart this server: its election timeout is based on a previous lease_ttl and could outlast the leases",
+			"lease_ttl", time.Duration(learned.Lease.TTL))
 	}
 	if err := n.id.SetGen(learned.Gen); err != nil {
 		return err

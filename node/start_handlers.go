@@ -28,19 +28,25 @@ import (
 func (n *Node) newLeaderMethods() leaderMethods {
 	const ownChildren = "the child's node; role operator without an incarnation"
 	return leaderMethods{
-		do:         onLeader(n, methodDo, service.Custom("the role of the command; only the child's node may passivate it", n.authorizeDo), (*server).handleDo),
+		do: onLeader(n, methodDo,
+			service.Custom("the role of the command; only the child's node may passivate it", n.authorizeDo),
+			(*server).handleDo),
 		read:       onLeader(n, methodRead, n.readAccess(), (*server).handleRead),
 		transfer:   onLeader(n, methodTransfer, service.Role(sup.RoleAdmin), (*server).handleTransfer),
 		membership: onLeader(n, membership.MethodChange, service.Role(sup.RoleAdmin), (*server).handleMembership),
-		delivered:  onLeader(n, methodDelivered, service.Custom("the node that has claimed the delivery", n.authorizeDelivered), (*server).handleDelivered),
+		delivered: onLeader(n, methodDelivered,
+			service.Custom("the node that has claimed the delivery", n.authorizeDelivered), (*server).handleDelivered),
 		checkpoint: onLeader(n, methodCheckpoint, service.Custom(ownChildren, n.authorizeCheckpoints), (*server).handleCheckpoints),
 		permit:     onLeader(n, methodPermit, service.Custom("the role that the client claims", n.authorizePermit), (*server).handlePermit),
-		problems:   onLeader(n, methodClusterProblems, service.Role(sup.RoleViewer), (*server).handleClusterProblems).Since(feature.ReportedCauses, "listing problems"),
+		problems: onLeader(n, methodClusterProblems, service.Role(sup.RoleViewer),
+			(*server).handleClusterProblems).Since(feature.ReportedCauses, "listing problems"),
 	}
 }
 
 // onLeader returns a LeaderMethod that calls a method of server.
-func onLeader[Q, A any](n *Node, name string, access service.Access, handler func(*server, context.Context, Q) (A, error)) *service.LeaderMethod[Q, A] {
+func onLeader[Q, A any](
+	n *Node, name string, access service.Access, handler func(*server, context.Context, Q) (A, error),
+) *service.LeaderMethod[Q, A] {
 	return service.NewLeaderMethod(n.host, name, access, func(ctx context.Context, s service.Server, q Q) (A, error) {
 		return handler(s.(*server), ctx, q)
 	})
@@ -69,16 +75,18 @@ func (n *Node) registerHandlers() {
 	n.atLeader.problems.Serve()
 	service.Handle(n.host, methodRead, n.readAccess(), n.serveRead) // any server answers a stale read
 	service.HandleLongPoll(n.host, methodEvents, service.Role(sup.RoleViewer), n.serveEvents)
-	service.Handle(n.host, methodProblems, service.Role(sup.RoleViewer), func(ctx context.Context, _ sup.NodeName, _ struct{}) ([]NodeProblem, error) {
-		return n.localProblems(ctx), nil
-	})
+	service.Handle(n.host, methodProblems, service.Role(sup.RoleViewer),
+		func(ctx context.Context, _ sup.NodeName, _ struct{}) ([]NodeProblem, error) {
+			return n.localProblems(ctx), nil
+		})
 	serveElection(n, election.MethodLead, service.ServersOnly, (*election.Manager).HandleLead)
 	serveElection(n, election.MethodWrite, service.ServersOnly, (*election.Manager).HandleWrite)
 	serveElection(n, election.MethodDial, service.ServersOnly, (*election.Manager).HandleDial)
 	serveElection(n, election.MethodGone, service.ServersOnly, (*election.Manager).HandleGone)
-	service.Handle(n.host, preflight.Method, service.Role(sup.RoleOperator), func(ctx context.Context, _ sup.NodeName, q preflight.Request) (any, error) {
-		return n.preflight.CheckLocal(ctx, q)
-	})
+	service.Handle(n.host, preflight.Method, service.Role(sup.RoleOperator),
+		func(ctx context.Context, _ sup.NodeName, q preflight.Request) (any, error) {
+			return n.preflight.CheckLocal(ctx, q)
+		})
 	n.port.SetLeader(n.router.Redirect)
 	n.port.OnSync(n.serveSync)
 }
@@ -118,12 +126,13 @@ func (n *Node) authorizeDelivered(_ context.Context, from sup.NodeName, d fsm.De
 
 // readAccess keeps manifests and alarms, which may hold secrets, from viewers.
 func (n *Node) readAccess() service.Access {
-	return service.Custom("role viewer; role operator for history, manifests and alarms", func(ctx context.Context, from sup.NodeName, q Query) error {
-		if q.Kind == QueryHistory || q.Kind == QueryManifest || q.Kind == queryAlarms {
-			return n.authorize(ctx, from, sup.RoleOperator)
-		}
-		return n.authorize(ctx, from, sup.RoleViewer)
-	})
+	return service.Custom("role viewer; role operator for history, manifests and alarms",
+		func(ctx context.Context, from sup.NodeName, q Query) error {
+			if q.Kind == QueryHistory || q.Kind == QueryManifest || q.Kind == queryAlarms {
+				return n.authorize(ctx, from, sup.RoleOperator)
+			}
+			return n.authorize(ctx, from, sup.RoleViewer)
+		})
 }
 
 // serveRead answers another node's query, redacted unless the caller is an operator.
@@ -189,29 +198,32 @@ func (n *Node) whoIs(ctx context.Context, req peers.WhoRequest) peers.WhoReply {
 
 // registerBootstrapHandlers registers the methods that must work before Raft starts.
 func (n *Node) registerBootstrapHandlers() {
-	service.Handle(n.host, peers.MethodWho, service.AnyMember, func(ctx context.Context, _ sup.NodeName, req peers.WhoRequest) (any, error) {
-		if p := n.bootstrap.CheckServers(req); p != nil {
-			return nil, p
-		}
-		return n.whoIs(ctx, req), nil
-	})
-	service.Handle(n.host, bootstrap.Method, service.AnyMember, func(ctx context.Context, from sup.NodeName, req peers.WhoRequest) (any, error) {
-		who := n.whoIs(ctx, req)
-		if p := n.bootstrap.CheckServers(req); p != nil && who.New && !n.bootstrap.Done() { // the lists need to match only before bootstrap
-			return bootstrap.Reply{Not: p.Detail}, nil
-		}
-		r := n.bootstrap.Reply(n.id.ID(), peers.Server{Name: from, Addr: n.peers.Book.Addr(from)}, who)
-		if s := n.server(); s != nil {
-			if req.Empty && req.Addr != "" {
-				s.members.NoteEmpty(from, req.Addr)
+	service.Handle(n.host, peers.MethodWho, service.AnyMember,
+		func(ctx context.Context, _ sup.NodeName, req peers.WhoRequest) (any, error) {
+			if p := n.bootstrap.CheckServers(req); p != nil {
+				return nil, p
 			}
-			r.IDs = s.replica.Admitted()
-		} else if leader := n.router.LeaderName(); leader != "" { // the caller may know only servers that were removed
-			r.Who.Leader, r.Who.Servers = leader, []peers.Server{{Name: leader, Addr: n.peers.Book.Advertised(leader)}}
-		}
-		return r, nil
-	})
-	service.Handle(n.host, membership.MethodJoin, service.Custom("servers only; any member may ask for the Raft ID", n.authorizeJoin), n.handleJoin)
+			return n.whoIs(ctx, req), nil
+		})
+	service.Handle(n.host, bootstrap.Method, service.AnyMember,
+		func(ctx context.Context, from sup.NodeName, req peers.WhoRequest) (any, error) {
+			who := n.whoIs(ctx, req)
+			if p := n.bootstrap.CheckServers(req); p != nil && who.New && !n.bootstrap.Done() { // the lists need to match only before bootstrap
+				return bootstrap.Reply{Not: p.Detail}, nil
+			}
+			r := n.bootstrap.Reply(n.id.ID(), peers.Server{Name: from, Addr: n.peers.Book.Addr(from)}, who)
+			if s := n.server(); s != nil {
+				if req.Empty && req.Addr != "" {
+					s.members.NoteEmpty(from, req.Addr)
+				}
+				r.IDs = s.replica.Admitted()
+			} else if leader := n.router.LeaderName(); leader != "" { // the caller may know only servers that were removed
+				r.Who.Leader, r.Who.Servers = leader, []peers.Server{{Name: leader, Addr: n.peers.Book.Advertised(leader)}}
+			}
+			return r, nil
+		})
+	service.Handle(n.host, membership.MethodJoin,
+		service.Custom("servers only; any member may ask for the Raft ID", n.authorizeJoin), n.handleJoin)
 	service.Handle(n.host, membership.MethodAnnounce, service.ServersOnly, n.handleAnnounce)
 }
 

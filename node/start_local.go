@@ -86,8 +86,9 @@ func (n *Node) admitCopy(ctx context.Context) error {
 		return fmt.Errorf("read the copied data directory %s: %w", n.cfg.DataDir, err)
 	}
 	if !alone {
-		return fmt.Errorf("cannot start a local node: %s is a copy from a cluster with other servers or agents, which may run the same children; "+
-			"if the original will never start again, call identity.Adopt and use node.Start", n.cfg.DataDir)
+		return fmt.Errorf(
+			"cannot start a local node: %s is a copy from a cluster with other servers or agents, which may run the same children; "+
+				"if the original will never start again, call identity.Adopt and use node.Start", n.cfg.DataDir)
 	}
 	n.log.Warn("the data directory was copied or restored; if the original runs too, each repeats the work of the other. "+
 		"Call identity.Adopt to make this one the original", "dir", n.cfg.DataDir)

@@ -173,7 +173,9 @@ func (s *server) retire(lastIndex uint64) error {
 // run starts the server's background loops.
 func (s *server) run() {
 	s.node.metrics.registry.MustRegister(s.node.metrics.serverCollectors()...)
-	for _, task := range []func(context.Context){s.replica.Run, s.replica.Preconnect, s.election.Run, s.members.Run, s.source.Run, s.observeEvents, s.watchStall} {
+	for _, task := range []func(context.Context){
+		s.replica.Run, s.replica.Preconnect, s.election.Run, s.members.Run, s.source.Run, s.observeEvents, s.watchStall,
+	} {
 		s.tasks.Go(func() { task(s.ctx) })
 	}
 }
@@ -183,7 +185,8 @@ func (s *server) shutdown() {
 	s.cancel()
 	ended := s.replica.Stop()
 	s.tasks.Wait()
-	if writing, _ := s.replica.Store.Writing(); ended && writing < s.node.peers.Stall() { // otherwise a hung write would block Close forever
+	// otherwise a hung write would block Close forever
+	if writing, _ := s.replica.Store.Writing(); ended && writing < s.node.peers.Stall() {
 		s.replica.Store.Close()
 	}
 }

@@ -158,8 +158,11 @@ func (p *Port) call(ctx context.Context, t target, method string, req, resp any)
 func requestFor(req any, to sup.NodeName, reads int) ([]byte, error) {
 	if reads < format.Version {
 		if needs, place := format.Needs(req); needs > reads {
-			return nil, &sup.Problem{Code: sup.CodeOlderNodes, Node: to, Reasons: []sup.NodeReason{{Node: to, Reason: "it runs an older supnode"}},
-				Detail: fmt.Sprintf("node %s runs an older supnode, which does not support %s: install this version on that node, then run `supnode cluster upgrade`", to, place)}
+			return nil, &sup.Problem{Code: sup.CodeOlderNodes, Node: to,
+				Reasons: []sup.NodeReason{{Node: to, Reason: "it runs an older supnode"}},
+				Detail: fmt.Sprintf(
+					"node %s runs an older supnode, which does not support %s: install this version on that node, then run `supnode cluster upgrade`",
+					to, place)}
 		}
 		req = format.For(req, reads)
 	}

@@ -51,7 +51,8 @@ func (e *RefusedError) Error() string {
 // TurnedAway reports whether a dial failed because of configuration or credentials, in which case
 // an immediate retry would fail too.
 func TurnedAway(err error) bool {
-	return errors.As(err, new(*RefusedError)) || errors.As(err, new(*certificateError)) || errors.Is(err, errNotOurs) || errors.Is(err, errAlert)
+	return errors.As(err, new(*RefusedError)) || errors.As(err, new(*certificateError)) ||
+		errors.Is(err, errNotOurs) || errors.Is(err, errAlert)
 }
 
 // RemoteError is the error of a handler on another node that is neither a *supervisor.Problem nor a *NotLeader.

@@ -155,13 +155,17 @@ func (p *Port) acceptHandshake(c *conn) (greeting, bool) {
 	switch {
 	case p.tls == nil && head[0] == 0x16 && head[1] == 0x03:
 		p.warn("rejected a TLS connection because rpc.tls is not set", "from", from)
-		p.refuse(c, reply{Refused: fmt.Sprintf("node %s uses plain text but this node uses TLS: set rpc.tls on both nodes or on neither", p.cfg.Node)})
+		p.refuse(c, reply{
+			Refused: fmt.Sprintf("node %s uses plain text but this node uses TLS: set rpc.tls on both nodes or on neither",
+				p.cfg.Node),
+		})
 		return greeting{}, false
 	case string(head[:len(magic)]) != magic:
 		p.warn("closed a connection that does not speak the node protocol", "from", from, "first_bytes", fmt.Sprintf("%q", head[:]))
 		return greeting{}, false
 	case head[len(magic)] != protocolVersion:
-		p.warn("rejected a node with a different protocol version", "from", from, "peer_version", head[len(magic)], "version", protocolVersion)
+		p.warn("rejected a node with a different protocol version",
+			"from", from, "peer_version", head[len(magic)], "version", protocolVersion)
 		p.refuse(c, reply{Refused: fmt.Sprintf("node %s (supnode %s) speaks protocol version %d, not %d: install compatible versions",
 			p.cfg.Node, p.cfg.Version, protocolVersion, head[len(magic)])})
 		return greeting{}, false
@@ -220,7 +224,8 @@ func (p *Port) acceptHandshake(c *conn) (greeting, bool) {
 // checkGreeting authenticates a greeting and returns the reply.
 func (p *Port) checkGreeting(c *conn, g greeting) reply {
 	p.mu.Lock()
-	cluster, cameFrom, leader, served, guarded, revoked, raft := p.cluster, p.cameFrom, p.leader, p.serves(g.Class), p.guarded, p.distrust(c), p.raft
+	cluster, cameFrom, leader, served, guarded, revoked, raft :=
+		p.cluster, p.cameFrom, p.leader, p.serves(g.Class), p.guarded, p.distrust(c), p.raft
 	p.mu.Unlock()
 	r := reply{From: p.cfg.Node, Version: p.cfg.Version, Reads: format.Version, Guarded: guarded, EncodingVersion: p.encodingVersion}
 	switch {
@@ -238,7 +243,8 @@ func (p *Port) checkGreeting(c *conn, g greeting) reply {
 	switch {
 	case cluster != "" && g.Cluster != "" && cluster != g.Cluster:
 		r.Cluster = cluster
-		r.Refused = fmt.Sprintf("node %s belongs to cluster %s, yours is %s: an address in cluster.servers points to another cluster, or node.data_dir belongs to one",
+		r.Refused = fmt.Sprintf(
+			"node %s belongs to cluster %s, yours is %s: an address in cluster.servers points to another cluster, or node.data_dir belongs to one",
 			p.cfg.Node, cluster, g.Cluster)
 		if r.Recovered = cameFrom != nil && cameFrom(g.Cluster); r.Recovered {
 			r.Refused = fmt.Sprintf("cluster %s was recovered as cluster %s", g.Cluster, cluster)
@@ -302,7 +308,10 @@ func (p *Port) tlsFailed(c *conn, from string, err error) {
 	case errors.As(err, &rec) && rec.Conn != nil && string(rec.RecordHeader[:len(magic)]) == magic:
 		p.warn("rejected a plain-text connection because rpc.tls is set", "from", from)
 		c.Conn = c.raw
-		p.refuse(c, reply{Refused: fmt.Sprintf("node %s uses TLS but this node uses plain text: set rpc.tls on both nodes or on neither", p.cfg.Node)})
+		p.refuse(c, reply{
+			Refused: fmt.Sprintf("node %s uses TLS but this node uses plain text: set rpc.tls on both nodes or on neither",
+				p.cfg.Node),
+		})
 	case errors.As(err, &rec):
 		p.warn("closed a connection that does not speak TLS", "from", from, "first_bytes", fmt.Sprintf("%q", rec.RecordHeader[:]))
 	case errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET):
@@ -377,7 +386,8 @@ func (p *Port) greet(ctx context.Context, c *conn, addr string, to sup.NodeName,
 		case ctx.Err() == context.Canceled:
 			err = context.Canceled
 		case ctx.Err() != nil || errors.Is(err, os.ErrDeadlineExceeded):
-			err = fmt.Errorf("node %s at %s accepted the connection but did not finish the handshake in time: %w", to, addr, context.DeadlineExceeded)
+			err = fmt.Errorf("node %s at %s accepted the connection but did not finish the handshake in time: %w",
+				to, addr, context.DeadlineExceeded)
 		}
 	}()
 	if p.tls != nil {
@@ -387,7 +397,11 @@ func (p *Port) greet(ctx context.Context, c *conn, addr string, to sup.NodeName,
 			return p.tlsRefused(addr, to, err)
 		}
 		if !names(c.Conn.(*tls.Conn).ConnectionState(), to) {
-			return &certificateError{message: fmt.Sprintf("the certificate of the node at %s does not name %s: check its address in cluster.servers and its rpc.tls.cert", addr, to)}
+			return &certificateError{
+				message: fmt.Sprintf(
+					"the certificate of the node at %s does not name %s: check its address in cluster.servers and its rpc.tls.cert",
+					addr, to),
+			}
 		}
 	}
 	p.mu.Lock()
@@ -396,7 +410,8 @@ func (p *Port) greet(ctx context.Context, c *conn, addr string, to sup.NodeName,
 		return fmt.Errorf("node %s at %s: %s", to, addr, why)
 	}
 	c.trusted = true
-	g.Version, g.Cluster, g.From, g.To, g.Reads, g.EncodingVersion = p.cfg.Version, p.cluster, p.cfg.Node, to, format.Version, p.encodingVersion
+	g.Version, g.Cluster, g.From, g.To, g.Reads, g.EncodingVersion =
+		p.cfg.Version, p.cluster, p.cfg.Node, to, format.Version, p.encodingVersion
 	p.mu.Unlock()
 	g.LeaseTTL, g.Detach = time.Duration(p.ttl.Load()), g.Class == classTunnel && c.direct()
 	if l := p.lineage.Load(); l != nil {
@@ -489,7 +504,10 @@ func (p *Port) tlsRefused(addr string, to sup.NodeName, err error) error {
 	var rec tls.RecordHeaderError
 	if errors.As(err, &rec) {
 		if string(rec.RecordHeader[:len(magic)]) == magic {
-			return &RefusedError{Node: to, Addr: addr, Why: "the peer uses plain text but this node uses TLS: set rpc.tls on both nodes or on neither"}
+			return &RefusedError{
+				Node: to, Addr: addr,
+				Why: "the peer uses plain text but this node uses TLS: set rpc.tls on both nodes or on neither",
+			}
 		}
 		return fmt.Errorf("node %s at %s: %w", to, addr, errNotOurs)
 	}

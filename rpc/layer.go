@@ -75,7 +75,10 @@ func RaftLayer[A ~string](p *Port, addrOf func(sup.NodeName) (addr string, ok bo
 
 // ServeRaft opens the port for Raft. A port has one layer at a time.
 func ServeRaft[A ~string](p *Port, peers Peers[A]) (*Layer[A], error) {
-	l := &Layer[A]{port: p, peers: peers, in: make(chan *conn, maxWaitingStreams), done: make(chan struct{}), conns: map[*raftConn]struct{}{}}
+	l := &Layer[A]{
+		port: p, peers: peers, in: make(chan *conn, maxWaitingStreams),
+		done: make(chan struct{}), conns: map[*raftConn]struct{}{},
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
@@ -292,7 +295,8 @@ func (c *raftConn) Close() error {
 // as an error.
 func (c *raftConn) Read(b []byte) (int, error) {
 	n, err := c.conn.Read(b)
-	if err != nil && c.accepted && (errors.Is(err, net.ErrClosed) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.ETIMEDOUT)) {
+	if err != nil && c.accepted && (errors.Is(err, net.ErrClosed) || errors.Is(err, syscall.ECONNRESET) ||
+		errors.Is(err, syscall.ETIMEDOUT)) {
 		err = io.EOF
 	}
 	return n, err

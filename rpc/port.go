@@ -153,7 +153,8 @@ func Open(cfg Config) (*Port, error) {
 	p := &Port{cfg: cfg, log: cfg.Logger, maxFrame: MaxFrame, encodingVersion: 1,
 		held: map[*conn]struct{}{}, yielding: make(chan struct{}, 1),
 		conns: map[*conn]struct{}{}, methods: map[string]endpoint{}, routes: map[sup.NodeName]*conn{},
-		callers: map[target]*caller{}, peers: map[quotaKey]int{}, handlers: make(chan struct{}, MaxHandlers), calls: make(chan struct{}, MaxCalls)}
+		callers: map[target]*caller{}, peers: map[quotaKey]int{}, handlers: make(chan struct{}, MaxHandlers),
+		calls: make(chan struct{}, MaxCalls)}
 	if cfg.OldMessages {
 		p.encodingVersion = 0
 	}

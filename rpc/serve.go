@@ -159,7 +159,9 @@ func (s *callServer) respond(id uint64, r *response) error {
 	frame, err := encodeFrame(callFrame{ID: id, Response: r}, s.f.limit)
 	if errors.Is(err, ErrFrameTooLarge) {
 		// The request was executed, but its response cannot be encoded.
-		frame, err = encodeFrame(callFrame{ID: id, Response: failure(fmt.Errorf("%w: send the response: %w", ErrOutcomeUnknown, err))}, s.f.limit)
+		frame, err = encodeFrame(callFrame{
+			ID: id, Response: failure(fmt.Errorf("%w: send the response: %w", ErrOutcomeUnknown, err)),
+		}, s.f.limit)
 	}
 	if err != nil {
 		return err

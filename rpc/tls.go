@@ -59,7 +59,9 @@ func loadIdentity(f TLSFiles, node sup.NodeName, now time.Time) (*identity, erro
 	var out error // why no CA is valid; expired CAs may remain in the file
 	for i, ca := range cas {
 		if !ca.IsCA {
-			return nil, fmt.Errorf("rpc.tls.ca %s: the certificate of %q is not a CA certificate; use the cluster's CA certificate", f.CA, ca.Subject.CommonName)
+			return nil,
+				fmt.Errorf("rpc.tls.ca %s: the certificate of %q is not a CA certificate; use the cluster's CA certificate",
+					f.CA, ca.Subject.CommonName)
 		}
 		if err := checkValidity("rpc.tls.ca", f.CA, ca, now, renewCA); i == 0 || err == nil {
 			out = err
@@ -79,7 +81,9 @@ func loadIdentity(f TLSFiles, node sup.NodeName, now time.Time) (*identity, erro
 	}
 	pair, err := tls.X509KeyPair(certPEM, keyPEM)
 	if err != nil {
-		return nil, fmt.Errorf("rpc.tls.key %s is not the key of rpc.tls.cert %s (%w): use a matching certificate and key", f.Key, f.Cert, err)
+		return nil,
+			fmt.Errorf("rpc.tls.key %s is not the key of rpc.tls.cert %s (%w): use a matching certificate and key",
+				f.Key, f.Cert, err)
 	}
 	if !slices.Contains(leaf.DNSNames, string(node)) {
 		return nil, fmt.Errorf("rpc.tls.cert %s is the certificate of %s, not of node %s: use a certificate whose DNS names include %s",
@@ -94,13 +98,20 @@ func loadIdentity(f TLSFiles, node sup.NodeName, now time.Time) (*identity, erro
 		usage x509.ExtKeyUsage
 		name  string
 	}{{x509.ExtKeyUsageServerAuth, "server"}, {x509.ExtKeyUsageClientAuth, "client"}} {
-		chains, err := leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: between, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{use.usage}})
+		chains, err := leaf.Verify(x509.VerifyOptions{
+			Roots: roots, Intermediates: between, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{use.usage},
+		})
 		var unknown x509.UnknownAuthorityError
 		switch {
 		case errors.As(err, &unknown):
-			return nil, fmt.Errorf("rpc.tls.cert %s is not signed by the CA in rpc.tls.ca %s: use the files of one cluster; %s", f.Cert, f.CA, makeFiles)
+			return nil,
+				fmt.Errorf("rpc.tls.cert %s is not signed by the CA in rpc.tls.ca %s: use the files of one cluster; %s",
+					f.Cert, f.CA, makeFiles)
 		case err != nil:
-			return nil, fmt.Errorf("rpc.tls.cert %s cannot be used as a %s certificate (%w); a node certificate must allow both server and client use", f.Cert, use.name, err)
+			return nil,
+				fmt.Errorf(
+					"rpc.tls.cert %s cannot be used as a %s certificate (%w); a node certificate must allow both server and client use",
+					f.Cert, use.name, err)
 		}
 		id.chains = chains
 	}
@@ -203,13 +214,16 @@ func explainPeer(err error, f TLSFiles) error {
 	)
 	switch {
 	case errors.As(err, &host):
-		message = fmt.Sprintf("the peer's certificate is for %s, not %s: check its address in cluster.servers and its rpc.tls.cert", namesOf(host.Certificate), host.Host)
+		message = fmt.Sprintf("the peer's certificate is for %s, not %s: check its address in cluster.servers and its rpc.tls.cert",
+			namesOf(host.Certificate), host.Host)
 	case errors.As(err, &unknown):
 		message = fmt.Sprintf("the peer's certificate is not signed by the CA in %s; it may belong to another cluster (%v)", f.CA, err)
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		message = fmt.Sprintf("the peer's certificate has expired or is not yet valid: check both clocks, or %s (%v)", renewNode, err)
 	case errors.As(err, &remote) && remote.Op == "remote error":
-		message = fmt.Sprintf("the peer does not accept this node's certificate %s: check its expiry, and the peer's rpc.tls.ca and clock (%v)", f.Cert, err)
+		message = fmt.Sprintf(
+			"the peer does not accept this node's certificate %s: check its expiry, and the peer's rpc.tls.ca and clock (%v)",
+			f.Cert, err)
 	default:
 		return err
 	}

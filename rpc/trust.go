@@ -53,7 +53,9 @@ func (p *Port) distrust(c *conn) string {
 		return ""
 	}
 	state, keys := t.ConnectionState(), p.tls.inUse.Load().trust.Keys
-	if !slices.ContainsFunc(slices.Concat(state.VerifiedChains...), func(cert *x509.Certificate) bool { return slices.Contains(keys, keyID(cert)) }) {
+	if !slices.ContainsFunc(slices.Concat(state.VerifiedChains...), func(cert *x509.Certificate) bool {
+		return slices.Contains(keys, keyID(cert))
+	}) {
 		return "the CA of the certificate was removed from rpc.tls.ca"
 	}
 	return revokedBy(p.revoked, state.PeerCertificates[0])

@@ -108,7 +108,8 @@ func (v *validator) backupPolicy(at string, p BackupPolicy) {
 	if p.Path != "" && (!filepath.IsLocal(p.Path) || len(p.Path) > 1024 || strings.Contains(p.Path, "\x00")) {
 		v.add(at+"path", "%.200q is not a relative path within the volume", p.Path)
 	}
-	if ids := strings.Split(p.Child, "/"); p.Child != "" && (len(ids) > MaxDepth || slices.ContainsFunc(ids, func(id string) bool { return !ChildID(id).Valid() })) {
+	if ids := strings.Split(p.Child, "/"); p.Child != "" && (len(ids) > MaxDepth ||
+		slices.ContainsFunc(ids, func(id string) bool { return !ChildID(id).Valid() })) {
 		v.add(at+"child", "%.200q is not the ID of a child, or a path such as storage/db", p.Child)
 	}
 }

@@ -66,7 +66,9 @@ func (v *validator) execBundle(o *object, a *ExecArgs) {
 	switch {
 	case o.bad["bundle"]:
 	case o.given("bundle") && !a.Bundle.Valid():
-		o.wrong("bundle", "%.100q is not a digest; only the supnode command resolves paths, so run `supnode bundles put` and use the sha256:… that it prints", string(a.Bundle))
+		o.wrong("bundle",
+			"%.100q is not a digest; only the supnode command resolves paths, so run `supnode bundles put` and use the sha256:… that it prints",
+			string(a.Bundle))
 	case a.Writable && a.Bundle == "":
 		o.wrong("writable", "writable requires bundle")
 	}

@@ -92,7 +92,9 @@ func (s Spec) changes(next Spec, positions []int, differing func(a, b *ChildSpec
 			continue
 		}
 		if !sameNames(c.Names, to.Names) {
-			names = append(names, Change{Action: ChangeSet, Child: c.ID, Fields: []string{"names"}, From: listed(c.Names), To: listed(to.Names)})
+			names = append(names, Change{
+				Action: ChangeSet, Child: c.ID, Fields: []string{"names"}, From: listed(c.Names), To: listed(to.Names),
+			})
 		}
 		reorders = reorders || positions[kept] != j
 		kept++

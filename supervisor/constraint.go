@@ -64,7 +64,8 @@ func BadTag(key, value string) string {
 	if key != "" && len(key) <= MaxTagKey && len(value) <= MaxTagValue && utf8.ValidString(key) && utf8.ValidString(value) {
 		return ""
 	}
-	return fmt.Sprintf("invalid tag %q: %q; the key must be 1 to %d bytes of UTF-8 and the value at most %d", key, value, MaxTagKey, MaxTagValue)
+	return fmt.Sprintf("invalid tag %q: %q; the key must be 1 to %d bytes of UTF-8 and the value at most %d",
+		key, value, MaxTagKey, MaxTagValue)
 }
 
 // validLabel reports whether a name is text without spaces and control characters, of 1 to limit bytes.

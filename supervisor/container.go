@@ -40,7 +40,8 @@ func (v *validator) execContainer(o *object, a *ExecArgs) {
 		others := ExecArgs{Volumes: a.Volumes, Tmpfs: a.Tmpfs[:i]}
 		switch {
 		case !path.IsAbs(target) || path.Clean(target) == "/" || strings.Contains(target, "\x00"):
-			o.wrong("tmpfs", "%.200q is not an absolute path in the container, optionally followed by options such as :size=64m,mode=1777", mount)
+			o.wrong("tmpfs",
+				"%.200q is not an absolute path in the container, optionally followed by options such as :size=64m,mode=1777", mount)
 		case hasOptions && slices.ContainsFunc(strings.Split(options, ","), func(s string) bool { return !tmpfsOption.MatchString(s) }):
 			o.wrong("tmpfs", "%.200q has an invalid option; use size=64m, mode=1777, ro, rw, exec, noexec, nosuid or nodev", mount)
 		case slices.Contains(others.mountPoints(), path.Clean(target)):

@@ -153,7 +153,8 @@ func (v *validator) sets(at string, s Spec, ids map[ChildID]int) {
 		of, _ := c.ID.nthOf()
 		switch j, taken := ids[c.ReplicaOf]; {
 		case of != c.ReplicaOf || c.Count != nil:
-			v.add(fmt.Sprintf("%schildren[%d].id", at, i), "%q is not a replica of %q; leave ReplicaOf empty and set count", c.ID, c.ReplicaOf)
+			v.add(fmt.Sprintf("%schildren[%d].id", at, i),
+				"%q is not a replica of %q; leave ReplicaOf empty and set count", c.ID, c.ReplicaOf)
 		case taken:
 			v.add(fmt.Sprintf("%schildren[%d].id", at, j), "duplicate id %q: already used by a replica set", of)
 		}

@@ -48,7 +48,8 @@ func (s Spec) Diff(next Spec) []Change {
 			if key := [2]string{string(to.ManifestID()), f.name}; !sameValue(a, b) && !reported[key] {
 				reported[key] = true
 				changes = append(changes, Change{
-					Action: ChangeSet, Child: to.ManifestID(), Fields: []string{f.name}, From: inJSON(a.Interface()), To: inJSON(b.Interface()),
+					Action: ChangeSet, Child: to.ManifestID(), Fields: []string{f.name},
+					From: inJSON(a.Interface()), To: inJSON(b.Interface()),
 				})
 			}
 		}

@@ -157,7 +157,8 @@ func (v *validator) execValues(o *object, a *ExecArgs) {
 	} else if a.Attach != "" && (a.TTY || a.StdinOpen) {
 		o.wrong("attach", "attach cannot be combined with tty or stdin_open")
 	}
-	if _, err := fmt.Sscanf(a.Terminal, "%dx%d\n", new(uint16), new(uint16)); a.Terminal != "" && (err != nil || a.Attach != AttachRequired) {
+	if _, err := fmt.Sscanf(a.Terminal, "%dx%d\n", new(uint16), new(uint16)); a.Terminal != "" &&
+		(err != nil || a.Attach != AttachRequired) {
 		o.wrong("terminal", "terminal must be a size such as 80x24, and needs attach: required")
 	}
 	if a.Replaces != "" && (!o.roots.image || len(a.Args) == 0) {
@@ -189,7 +190,8 @@ func (v *validator) execEnv(o *object, a *ExecArgs) {
 		case strings.Contains(file, "\x00"):
 			o.wrong(fmt.Sprintf("env_file[%d]", i), nul)
 		case strings.HasPrefix(file, "-/"): // systemd's syntax for optional files
-			o.wrong(fmt.Sprintf("env_file[%d]", i), "optional files are not supported; remove the leading - and create %s, even if empty", file[1:])
+			o.wrong(fmt.Sprintf("env_file[%d]", i),
+				"optional files are not supported; remove the leading - and create %s, even if empty", file[1:])
 		case !path.IsAbs(file):
 			o.wrong(fmt.Sprintf("env_file[%d]", i), "%q is not an absolute path; the file is read on the node that runs the command", file)
 		}

@@ -58,7 +58,9 @@ func (o *object) files() map[string]File {
 	files, content := make(map[string]File, len(entries)), 0
 	for _, name := range sortedKeys(entries) {
 		if !fs.ValidPath(name) || name == "." || len(name) > maxFileName || strings.Contains(name, "\x00") {
-			o.wrong("files", "%.100q is not a relative path of at most %d bytes without . or ..; files are created in %s", name, maxFileName, FilesDir)
+			o.wrong("files",
+				"%.100q is not a relative path of at most %d bytes without . or ..; files are created in %s",
+				name, maxFileName, FilesDir)
 			continue
 		}
 		for dir := path.Dir(name); dir != "."; dir = path.Dir(dir) {
@@ -87,7 +89,9 @@ func (o *object) file() (f File) {
 		return f
 	}
 	if o.given("from") && !f.From.Valid() {
-		o.wrong("from", "%.100q is not a digest; only the supnode command resolves paths, so run `supnode bundles put` and use the sha256:… that it prints", string(f.From))
+		o.wrong("from",
+			"%.100q is not a digest; only the supnode command resolves paths, so run `supnode bundles put` and use the sha256:… that it prints",
+			string(f.From))
 	}
 	if why := WrongSecretName(f.Secret); o.given("secret") && why != "" {
 		o.wrong("secret", "%s", why)

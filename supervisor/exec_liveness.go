@@ -55,7 +55,10 @@ func (o *object) liveness(raw json.RawMessage) *Liveness {
 	if !in.given("initial_delay") && !l.Healthcheck {
 		l.InitialDelay = l.Interval
 	}
-	for name, zero := range map[string]bool{"interval": l.Interval == 0, "timeout": l.Timeout == 0, "failures": l.Failures == 0} { // any order: they are independent
+	// any order: they are independent
+	for name, zero := range map[string]bool{
+		"interval": l.Interval == 0, "timeout": l.Timeout == 0, "failures": l.Failures == 0,
+	} {
 		if zero && l.Healthcheck { // Go programs cannot omit them
 			delete(in.fields, name)
 		}
@@ -116,7 +119,8 @@ func (o *object) probe(healthcheck bool, command []string, tcp, http string) {
 		if !ok {
 			host, ok = strings.CutPrefix(http, "https://")
 		}
-		if !isPath(http) && (!ok || host == "" || host[0] == '/') || strings.ContainsFunc(http, func(r rune) bool { return r <= ' ' || r == 0x7f }) {
+		if !isPath(http) && (!ok || host == "" || host[0] == '/') ||
+			strings.ContainsFunc(http, func(r rune) bool { return r <= ' ' || r == 0x7f }) {
 			o.wrong("http", `%q is not a URL, such as "http://127.0.0.1:8080/healthz", or a path, such as "/healthz"`, http)
 		}
 	}

@@ -29,7 +29,8 @@ const (
 
 // ready reads the field of that name.
 func (o *object) ready(raw json.RawMessage) *Ready {
-	in, ok := o.v.object(o.at+".ready", raw, `ready must be an object, such as {"tcp": "127.0.0.1:8080"}, {"notify": true} or {"after": "2s"}`)
+	in, ok := o.v.object(o.at+".ready", raw,
+		`ready must be an object, such as {"tcp": "127.0.0.1:8080"}, {"notify": true} or {"after": "2s"}`)
 	if !ok {
 		return nil
 	}

@@ -18,7 +18,9 @@ var childFields, supervisorFields = fieldsOf[ChildSpec](), fieldsOf[Spec]()
 
 func fieldsOf[T any]() (fields []specField) {
 	for f := range reflect.TypeFor[T]().Fields() {
-		fields = append(fields, specField{index: f.Index[0], name: jsonName(f), change: f.Tag.Get("change"), sub: f.Tag.Get("sub") == "true"})
+		fields = append(fields, specField{
+			index: f.Index[0], name: jsonName(f), change: f.Tag.Get("change"), sub: f.Tag.Get("sub") == "true",
+		})
 	}
 	return fields
 }

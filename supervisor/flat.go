@@ -77,7 +77,9 @@ func (v *validator) flat(at string, c ChildSpec) ChildSpec {
 			case c.Supervisor != nil:
 				v.add(at+name, "a sub-supervisor cannot have %s; set it on its children", name)
 			default:
-				v.add(at+name, "%s cannot be combined with behavior; omit behavior and write command, args and the other command fields on the child", name)
+				v.add(at+name,
+					"%s cannot be combined with behavior; omit behavior and write command, args and the other command fields on the child",
+					name)
 			}
 		}
 		return c

@@ -18,7 +18,8 @@ func WrongGlobalName(name string) string {
 	if len(name) <= MaxGlobalName && ChildID(name).Valid() {
 		return ""
 	}
-	return fmt.Sprintf("%q is not a valid global name; use 1 to %d letters, digits, _, - or ., not beginning with a dot", name, MaxGlobalName)
+	return fmt.Sprintf("%q is not a valid global name; use 1 to %d letters, digits, _, - or ., not beginning with a dot",
+		name, MaxGlobalName)
 }
 
 // Named yields each global name declared by the children of supervisor n, at any depth, with the

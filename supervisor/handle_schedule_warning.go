@@ -34,7 +34,8 @@ func (h *Handle) warnOfUnrunnableSchedules(ctx context.Context, o Options) {
 		if sink.CheckArgs != nil { // the cluster may not know this node yet
 			registered, err := sink.CheckArgs(c.Behavior, c.Args)
 			if err != nil {
-				sink.Warn("the runs of a scheduled child will fail in this program; correct its arguments", "child", k.String(), "error", err)
+				sink.Warn("the runs of a scheduled child will fail in this program; correct its arguments",
+					"child", k.String(), "error", err)
 			}
 			if registered {
 				continue

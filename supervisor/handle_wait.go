@@ -54,7 +54,10 @@ func (h *Handle) Wait(ctx context.Context) error {
 	}
 	in := info.Intensity
 	detail := fmt.Sprintf("supervisor %q gave up after more than %d restarts within %s", h.name, in.MaxRestarts, in.Within)
-	return &Problem{Code: CodeMaxRestartsExceeded, Supervisor: h.name, MaxRestarts: in.MaxRestarts, Within: in.Within, Detail: detail + h.lastCrash(ctx, crashedIn, in.Within)}
+	return &Problem{
+		Code: CodeMaxRestartsExceeded, Supervisor: h.name, MaxRestarts: in.MaxRestarts,
+		Within: in.Within, Detail: detail + h.lastCrash(ctx, crashedIn, in.Within),
+	}
 }
 
 var errStopped = errors.New("the supervisor has stopped")

@@ -116,7 +116,9 @@ func (v *validator) execImage(o *object, a *ExecArgs) {
 	switch repository, _, _ := a.Image.Split(); {
 	case o.bad["image"], repository != "", a.Image.Bundle() != "":
 	case strings.HasPrefix(string(a.Image), ".") || path.IsAbs(string(a.Image)):
-		o.wrong("image", "%.100q is a path, which only the supnode command resolves; run `supnode bundles put` and use the sha256:… that it prints", string(a.Image))
+		o.wrong("image",
+			"%.100q is a path, which only the supnode command resolves; run `supnode bundles put` and use the sha256:… that it prints",
+			string(a.Image))
 	default:
 		o.wrong("image", "%.100q is not an image reference, such as registry.example.com/shop/web:2.1", string(a.Image))
 	}

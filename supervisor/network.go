@@ -43,7 +43,8 @@ func (v *validator) execNetwork(o *object, a *ExecArgs) {
 func (v *validator) network(at string, c ChildSpec, a *ExecArgs) {
 	switch {
 	case a.Network == NetworkPrivate && c.Port != 0:
-		v.add(at+"port", "a private container has no port on the host; use container_port instead, and publish it if clients outside its supervisor need it")
+		v.add(at+"port",
+			"a private container has no port on the host; use container_port instead, and publish it if clients outside its supervisor need it")
 	case a.Network == "" && a.ContainerPort != 0 && c.Port == 0:
 		v.add(at+"args[0].container_port", "container_port requires port, the node's port that is mapped to it, or network: private")
 	}
@@ -63,7 +64,8 @@ func (v *validator) aliases(at string, c ChildSpec) {
 	}
 	for i, alias := range c.Aliases {
 		if len(alias) > maxAlias || !aliasSyntax.MatchString(alias) || strings.EqualFold(alias, "localhost") {
-			v.add(fmt.Sprintf("%saliases[%d]", at, i), "%.100q cannot be an alias; use a host name of letters, digits, dots, hyphens and underscores, other than localhost", alias)
+			v.add(fmt.Sprintf("%saliases[%d]", at, i),
+				"%.100q cannot be an alias; use a host name of letters, digits, dots, hyphens and underscores, other than localhost", alias)
 		}
 	}
 }
@@ -99,5 +101,7 @@ func (c ChildSpec) mappedPortWarning(name string) string {
 	if c.Port == 0 || len(c.Publish) == 0 || slices.ContainsFunc(c.Publish, public) || !c.HasOwnNetwork() {
 		return ""
 	}
-	return fmt.Sprintf("%q is published only on loopback, but its port %d is open on every address of the host, and bypasses most firewalls; replace port with network: private", name, c.Port)
+	return fmt.Sprintf(
+		"%q is published only on loopback, but its port %d is open on every address of the host, and bypasses most firewalls; replace port with network: private",
+		name, c.Port)
 }

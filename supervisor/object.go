@@ -66,7 +66,8 @@ func (o *object) fill(of string, into any) {
 	last := len(known) - 1
 	for _, name := range sortedKeys(o.fields) {
 		if !slices.Contains(known, name) {
-			o.v.addKind(UnknownField, o.at+"."+name, "unknown field %q; %s accepts %s and %s", name, of, strings.Join(known[:last], ", "), known[last])
+			o.v.addKind(UnknownField, o.at+"."+name, "unknown field %q; %s accepts %s and %s",
+				name, of, strings.Join(known[:last], ", "), known[last])
 		}
 	}
 }

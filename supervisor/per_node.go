@@ -39,7 +39,8 @@ func (v *validator) perNodeSets(at string, s Spec) {
 		case s.Strategy != "" && s.Strategy != OneForOne:
 			v.add(at+"per_node", "per_node requires strategy one_for_one; this supervisor is %s", s.Strategy)
 		case sets > MaxPerNodeSets || size > maxPerNodeBytes:
-			v.add(at+"per_node", "a manifest may have %d per-node children with %s of specs in total; split it", MaxPerNodeSets, Size(maxPerNodeBytes))
+			v.add(at+"per_node", "a manifest may have %d per-node children with %s of specs in total; split it",
+				MaxPerNodeSets, Size(maxPerNodeBytes))
 			return
 		default:
 			v.perNode(at, c.unflattened())

@@ -183,7 +183,9 @@ func (v *validator) labels(at string, c ChildSpec) {
 	for _, name := range sortedKeys(c.Labels) {
 		switch value := c.Labels[name]; {
 		case len(name) > maxLabelBytes || !labelName.MatchString(name):
-			v.add(at+"labels", "%.100q is not a label name; use up to %d letters, digits and _, not beginning with a digit", name, maxLabelBytes)
+			v.add(at+"labels",
+				"%.100q is not a label name; use up to %d letters, digits and _, not beginning with a digit",
+				name, maxLabelBytes)
 		case name == "__address__" || strings.HasPrefix(name, "__meta_"):
 			v.add(at+"labels."+name, "this name is reserved for service discovery")
 		case len(value) > maxLabelBytes || strings.ToValidUTF8(value, "") != value:

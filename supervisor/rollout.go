@@ -94,7 +94,8 @@ func (v *validator) rollout(at string, c ChildSpec) {
 		v.add(at+"after", "%d dependencies exceed the limit of %d", len(c.After), MaxAfter)
 	}
 	if i := slices.Index(c.After, c.ManifestID()); i >= 0 && c.ID != "" {
-		v.add(fmt.Sprintf("%safter[%d]", at, i), "%q cannot start after itself; give the child another id or remove the dependency", c.After[i])
+		v.add(fmt.Sprintf("%safter[%d]", at, i),
+			"%q cannot start after itself; give the child another id or remove the dependency", c.After[i])
 	}
 	if n := c.MaxRetries; n != nil && (*n < 0 || c.Restart != Transient || c.Backoff == nil || c.Schedule != nil) {
 		v.add(at+"max_retries", "must not be negative, and requires restart: transient, a backoff and no schedule")

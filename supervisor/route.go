@@ -84,7 +84,10 @@ func (r *Route) normalized() *Route {
 	if r == nil {
 		return nil
 	}
-	out := &Route{Path: cmp.Or(strings.TrimSuffix(r.Path, "/"), "/"), Port: r.Port, TLS: cmp.Or(r.TLS, TLSACME), Nodes: append([]NodeName(nil), r.Nodes...)}
+	out := &Route{
+		Path: cmp.Or(strings.TrimSuffix(r.Path, "/"), "/"), Port: r.Port, TLS: cmp.Or(r.TLS, TLSACME),
+		Nodes: append([]NodeName(nil), r.Nodes...),
+	}
 	out.ResponseTimeout, out.Sticky = r.ResponseTimeout, r.Sticky
 	for _, host := range r.Hosts {
 		out.Hosts = append(out.Hosts, strings.ToLower(host))
@@ -158,9 +161,11 @@ func (v *validator) route(at string, c ChildSpec) {
 	for i, host := range hosts {
 		switch other, taken := v.routes.owners[host+r.Path]; {
 		case len(host) > maxHostBytes || !hostName.MatchString(host):
-			v.add(own.location, "%.100q is not a host name, such as shop.example.com; leave out the scheme, port and path, and use no IP address", host)
+			v.add(own.location,
+				"%.100q is not a host name, such as shop.example.com; leave out the scheme, port and path, and use no IP address", host)
 		case isWildcard(host) && r.TLS == TLSACME:
-			v.add(own.location, "the cluster cannot obtain a certificate for the wildcard %s; set tls to a secret that holds one, or to off", host)
+			v.add(own.location,
+				"the cluster cannot obtain a certificate for the wildcard %s; set tls to a secret that holds one, or to off", host)
 		case taken && (set == "" || other.set != set || other.parent != own.parent || slices.Contains(hosts[:i], host)):
 			v.add(own.location, "%s%s is already routed at %s", host, r.Path, other.location)
 		case !taken && cmp.Or(v.routes.tls[host], r.TLS) != r.TLS:

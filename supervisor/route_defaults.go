@@ -32,7 +32,10 @@ func routedTimeoutChanges(from, to *ChildSpec) []Change {
 	if !differs || from.Route == nil || to.Route == nil || len(restartFields(from, to)) > 0 {
 		return nil
 	}
-	change := Change{Action: ChangeSet, Child: to.ManifestID(), Fields: []string{"init_timeout"}, From: inJSON(nil), To: inJSON(DefaultInitTimeout)}
+	change := Change{
+		Action: ChangeSet, Child: to.ManifestID(), Fields: []string{"init_timeout"},
+		From: inJSON(nil), To: inJSON(DefaultInitTimeout),
+	}
 	if from.HasInitTimeout() {
 		change.From, change.To = change.To, change.From
 	}

@@ -185,7 +185,10 @@ func (v *validator) schedule(at string, c ChildSpec) {
 		{s.Overlap != "" && s.Overlap != OverlapWait, "schedule.overlap", "use skip or wait"},
 		{s.Timeout < 0 || s.Timeout > MaxRunTimeout, "schedule.timeout", "use a positive duration of at most a year"},
 		{s.Jitter < 0 || s.Jitter > MaxJitter, "schedule.jitter", "use a positive duration of at most 24h"},
-		{s.StartDeadline != 0 && s.StartDeadline < Of(time.Second) || s.StartDeadline > MaxRunTimeout, "schedule.start_deadline", "use a duration between 1s and a year"},
+		{
+			s.StartDeadline != 0 && s.StartDeadline < Of(time.Second) || s.StartDeadline > MaxRunTimeout,
+			"schedule.start_deadline", "use a duration between 1s and a year",
+		},
 		{s.Retries < 0 || s.Retries > MaxRetries, "schedule.retries", "must be between 0 and 10"},
 		{c.Restart != "", "restart", "a scheduled child is not restarted; use schedule.retries instead"},
 		{c.Significant, "significant", "a scheduled child cannot be significant"},

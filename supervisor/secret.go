@@ -52,7 +52,9 @@ func WrongSecretName(name string) string {
 		return ""
 	}
 	// The name is not quoted, because it may be a value that was written in its place.
-	return fmt.Sprintf("invalid secret name; use 1 to %d letters, digits, _, - and non-leading dots, and store the value with `supnode secrets put NAME`", MaxSecretName)
+	return fmt.Sprintf(
+		"invalid secret name; use 1 to %d letters, digits, _, - and non-leading dots, and store the value with `supnode secrets put NAME`",
+		MaxSecretName)
 }
 
 // SecretNames returns the sorted names of the secrets that the child, or any spec nested in it,

@@ -20,5 +20,10 @@ func ParseSignal(text string) (StopSignal, error) {
 	if slices.Contains(Signals, s) || realtimeSignal.MatchString(string(s)) {
 		return s, nil
 	}
-	return "", InvalidSpec([]FieldError{{Location: "signal", Message: fmt.Sprintf("%q is not a signal that can be sent; use a name such as HUP, TERM, USR1, TTIN or RTMIN+1", text)}})
+	return "", InvalidSpec([]FieldError{
+		{
+			Location: "signal",
+			Message:  fmt.Sprintf("%q is not a signal that can be sent; use a name such as HUP, TERM, USR1, TTIN or RTMIN+1", text),
+		},
+	})
 }

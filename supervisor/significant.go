@@ -41,13 +41,16 @@ func (s Spec) warnings(at string) (warnings []string) {
 	for _, c := range s.Children {
 		restarts := c.Schedule == nil && (c.MaxRetries == nil || *c.MaxRetries > 0)
 		if c.Backoff != nil && restarts && s.Intensity != nil && !s.Intensity.Waits() && c.Backoff.exceeds(*s.Intensity) {
-			warnings = append(warnings, fmt.Sprintf("the backoff of %q allows more than %d restarts within %s, so a crash loop will stop the supervisor: "+
-				"set exceeded: wait in restart_intensity, or raise max_restarts", at+string(c.ID), s.Intensity.MaxRestarts, s.Intensity.Within))
+			warnings = append(warnings,
+				fmt.Sprintf("the backoff of %q allows more than %d restarts within %s, so a crash loop will stop the supervisor: "+
+					"set exceeded: wait in restart_intensity, or raise max_restarts",
+					at+string(c.ID), s.Intensity.MaxRestarts, s.Intensity.Within))
 		}
 		warnings = append(warnings, c.commandWarnings(at+string(c.ID))...)
 		if c.Significant && s.AutoShutdown.Stops(false) && (c.Restart == Permanent || c.Restart == "") {
-			warnings = append(warnings, fmt.Sprintf("exits of significant child %q will not trigger auto_shutdown because it is permanent; "+
-				"set restart: transient or temporary", at+string(c.ID)))
+			warnings = append(warnings,
+				fmt.Sprintf("exits of significant child %q will not trigger auto_shutdown because it is permanent; "+
+					"set restart: transient or temporary", at+string(c.ID)))
 		}
 		if c.Supervisor != nil {
 			warnings = append(warnings, c.Supervisor.warnings(at+string(c.ID)+"/")...)

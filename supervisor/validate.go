@@ -68,7 +68,9 @@ func (v *validator) spec(at string, s Spec) {
 	case "", StopReverse:
 	case StopTogether:
 		if s.Strategy.InOrder() {
-			v.add(at+"stop_order", "children of %s depend on each other and must stop in order; remove stop_order or use one_for_one", s.Strategy)
+			v.add(at+"stop_order",
+				"children of %s depend on each other and must stop in order; remove stop_order or use one_for_one",
+				s.Strategy)
 		}
 	default:
 		v.add(at+"stop_order", "unknown value %q; use reverse or together", s.StopOrder)
@@ -96,7 +98,8 @@ func (v *validator) spec(at string, s Spec) {
 	for i, c := range s.Children {
 		of, n := c.ID.nthOf()
 		if j, there := seen[of]; there && n > 0 && s.Children[j].Count != nil && n <= *s.Children[j].Count {
-			v.add(fmt.Sprintf("%schildren[%d].id", at, i), "id %q conflicts with one of the %d replicas of children[%d]", c.ID, *s.Children[j].Count, j)
+			v.add(fmt.Sprintf("%schildren[%d].id", at, i),
+				"id %q conflicts with one of the %d replicas of children[%d]", c.ID, *s.Children[j].Count, j)
 		}
 	}
 	v.sets(at, s, seen)

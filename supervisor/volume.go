@@ -101,13 +101,17 @@ func (v *validator) execVolumes(o *object, a *ExecArgs) {
 		m, parts := ParseMount(text), strings.SplitN(text, ":", 3)
 		switch {
 		case !o.roots.image && (m.Volume == "" || len(parts) > 1):
-			o.wrong("volumes", "%.200q requires image; without one, list only the names of volumes and refer to them as ${VOLUME:name}", text)
+			o.wrong("volumes",
+				"%.200q requires image; without one, list only the names of volumes and refer to them as ${VOLUME:name}", text)
 		case !o.roots.image:
-		case !path.IsAbs(m.Target) || m.Target == "/" || len(parts) == 3 && !m.ReadOnly && parts[2] != "rw" || strings.Contains(text, "\x00"):
+		case !path.IsAbs(m.Target) || m.Target == "/" || len(parts) == 3 && !m.ReadOnly && parts[2] != "rw" ||
+			strings.Contains(text, "\x00"):
 			o.wrong("volumes", "%.200q is not HOST_PATH:CONTAINER_PATH or NAME:CONTAINER_PATH, optionally followed by :ro", text)
 		case m.Volume == "" && !path.IsAbs(m.HostPath) && !(o.roots.files && strings.HasPrefix(text, FilesDir)) &&
 			!(o.roots.bundle && strings.HasPrefix(text, "${BUNDLE_DIR}")):
-			o.wrong("volumes", "%.200q is not the name of a volume, an absolute path on the node, or in the child's ${FILES_DIR} or ${BUNDLE_DIR}", m.HostPath)
+			o.wrong("volumes",
+				"%.200q is not the name of a volume, an absolute path on the node, or in the child's ${FILES_DIR} or ${BUNDLE_DIR}",
+				m.HostPath)
 		case slices.Contains(targets, m.Target):
 			o.wrong("volumes", "%.200q is mounted twice", m.Target)
 		}

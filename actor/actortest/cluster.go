@@ -107,14 +107,19 @@ func (f *Cluster) find(n supervisor.Name) (*pool, error) {
 			return p, nil
 		}
 	}
-	return nil, &supervisor.Problem{Code: supervisor.CodeSupervisorNotFound, Supervisor: n, Detail: fmt.Sprintf("supervisor %q not found", n)}
+	return nil, &supervisor.Problem{
+		Code: supervisor.CodeSupervisorNotFound, Supervisor: n, Detail: fmt.Sprintf("supervisor %q not found", n),
+	}
 }
 
 // findRunning looks up a supervisor that has not stopped. f.mu is held.
 func (f *Cluster) findRunning(n supervisor.Name) (*pool, error) {
 	p, err := f.find(n)
 	if err == nil && p.stopped {
-		err = &supervisor.Problem{Code: supervisor.CodeSupervisorStopped, Supervisor: n, Reason: p.reason, Detail: fmt.Sprintf("supervisor %q is stopped", n)}
+		err = &supervisor.Problem{
+			Code: supervisor.CodeSupervisorStopped, Supervisor: n, Reason: p.reason,
+			Detail: fmt.Sprintf("supervisor %q is stopped", n),
+		}
 	}
 	return p, err
 }
@@ -136,7 +141,10 @@ func (f *Cluster) StartSupervisor(_ context.Context, s supervisor.Spec) (supervi
 	}
 	if p, err := f.find(s.Name); err == nil {
 		if !p.stopped {
-			return "", &supervisor.Problem{Code: supervisor.CodeDuplicateSupervisor, Supervisor: s.Name, Detail: fmt.Sprintf("supervisor %q already exists", s.Name)}
+			return "", &supervisor.Problem{
+				Code: supervisor.CodeDuplicateSupervisor, Supervisor: s.Name,
+				Detail: fmt.Sprintf("supervisor %q already exists", s.Name),
+			}
 		}
 		f.pools = slices.DeleteFunc(f.pools, func(o *pool) bool { return o == p })
 	}
@@ -212,7 +220,10 @@ func (f *Cluster) StartChild(_ context.Context, n supervisor.Name, c supervisor.
 	case len(wrong) > 0:
 		return "", supervisor.InvalidSpec(wrong)
 	case p.child(c.ID) != nil:
-		return "", &supervisor.Problem{Code: supervisor.CodeDuplicateChild, Supervisor: n, Child: c.ID, Detail: fmt.Sprintf("supervisor %q already has a child %q", n, c.ID)}
+		return "", &supervisor.Problem{
+			Code: supervisor.CodeDuplicateChild, Supervisor: n, Child: c.ID,
+			Detail: fmt.Sprintf("supervisor %q already has a child %q", n, c.ID),
+		}
 	}
 	f.run(p, c.WithDefaults())
 	return c.ID, nil
@@ -277,7 +288,10 @@ func (f *Cluster) with(k supervisor.Key, do func(*pool, *child)) error {
 	}
 	c := p.child(k.Child)
 	if c == nil {
-		return &supervisor.Problem{Code: supervisor.CodeChildNotFound, Supervisor: k.Supervisor, Child: k.Child, Detail: fmt.Sprintf("child %s not found", k)}
+		return &supervisor.Problem{
+			Code: supervisor.CodeChildNotFound, Supervisor: k.Supervisor, Child: k.Child,
+			Detail: fmt.Sprintf("child %s not found", k),
+		}
 	}
 	do(p, c)
 	return nil
@@ -318,7 +332,8 @@ func (f *Cluster) Supervisor(_ context.Context, n supervisor.Name) (supervisor.I
 
 func (f *Cluster) info(n supervisor.Name, c *child) supervisor.ChildInfo {
 	i, began := c.spec.Shown(), time.Time{}
-	i.Supervisor, i.Status, i.Node, i.Incarnation, i.RestartCount, i.StartedAt = n, supervisor.StatusRunning, Node, c.inc, c.restarts, &began
+	i.Supervisor, i.Status, i.Node, i.Incarnation, i.RestartCount, i.StartedAt =
+		n, supervisor.StatusRunning, Node, c.inc, c.restarts, &began
 	return i
 }
 

@@ -128,7 +128,10 @@ func (p *plan) append(b []byte, v reflect.Value, depth int) ([]byte, error) {
 	case asHeld:
 		held := planOf(v.Elem().Type())
 		if held.held == "" {
-			return b, unsupportedError{fmt.Sprintf("is a %s stored in an interface; use the concrete type so that the receiver can decode it", held.t)}
+			return b, unsupportedError{
+				fmt.Sprintf("is a %s stored in an interface; use the concrete type so that the receiver can decode it",
+					held.t),
+			}
 		}
 		return held.append(appendText(append(b, tagHeld), held.held), v.Elem(), depth+1)
 	case asJSON:

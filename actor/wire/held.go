@@ -11,8 +11,10 @@ import (
 // add the prefixes '[', '{' and '*'.
 var letters = map[reflect.Type]byte{
 	reflect.TypeFor[bool](): 'b', reflect.TypeFor[string](): 's', reflect.TypeFor[float32](): 'f', reflect.TypeFor[float64](): 'F',
-	reflect.TypeFor[int](): 'i', reflect.TypeFor[int8](): '1', reflect.TypeFor[int16](): '2', reflect.TypeFor[int32](): '4', reflect.TypeFor[int64](): '8',
-	reflect.TypeFor[uint](): 'u', reflect.TypeFor[uint8](): '3', reflect.TypeFor[uint16](): '5', reflect.TypeFor[uint32](): '6', reflect.TypeFor[uint64](): '9',
+	reflect.TypeFor[int](): 'i', reflect.TypeFor[int8](): '1', reflect.TypeFor[int16](): '2',
+	reflect.TypeFor[int32](): '4', reflect.TypeFor[int64](): '8',
+	reflect.TypeFor[uint](): 'u', reflect.TypeFor[uint8](): '3', reflect.TypeFor[uint16](): '5',
+	reflect.TypeFor[uint32](): '6', reflect.TypeFor[uint64](): '9',
 	reflect.TypeFor[any](): '?', reflect.TypeFor[struct{}](): '0', timeType: 'T', reflect.TypeFor[time.Duration](): 'D', refType: 'R',
 	reflect.TypeFor[json.RawMessage](): 'J', reflect.TypeFor[json.Number](): 'N',
 }

@@ -83,8 +83,10 @@ var (
 	formsOfKinds = map[reflect.Kind]form{
 		reflect.Bool: asBool, reflect.String: asText, reflect.Float32: asFloat, reflect.Float64: asFloat,
 		reflect.Int: asInt, reflect.Int8: asInt, reflect.Int16: asInt, reflect.Int32: asInt, reflect.Int64: asInt,
-		reflect.Uint: asUint, reflect.Uint8: asUint, reflect.Uint16: asUint, reflect.Uint32: asUint, reflect.Uint64: asUint, reflect.Uintptr: asUint,
-		reflect.Slice: asList, reflect.Array: asList, reflect.Map: asMap, reflect.Struct: asStruct, reflect.Pointer: asPointer, reflect.Interface: asHeld,
+		reflect.Uint: asUint, reflect.Uint8: asUint, reflect.Uint16: asUint, reflect.Uint32: asUint,
+		reflect.Uint64: asUint, reflect.Uintptr: asUint,
+		reflect.Slice: asList, reflect.Array: asList, reflect.Map: asMap, reflect.Struct: asStruct,
+		reflect.Pointer: asPointer, reflect.Interface: asHeld,
 	}
 )
 

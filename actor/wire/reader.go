@@ -119,7 +119,8 @@ func (r *reader) asFloat(tag byte) (float64, bool, error) {
 
 // tagName describes a tag for error messages.
 func tagName(tag byte) string {
-	words := [...]string{tagNil: "nil", tagFalse: "a bool", tagTrue: "a bool", tagInt: "an integer", tagUint: "an integer", tagFloat: "a float",
+	words := [...]string{tagNil: "nil", tagFalse: "a bool", tagTrue: "a bool",
+		tagInt: "an integer", tagUint: "an integer", tagFloat: "a float",
 		tagText: "a string", tagBytes: "bytes", tagList: "a list", tagMap: "a map", tagStruct: "a struct", tagSome: "a pointer",
 		tagHeld: "an interface value", tagJSON: "a custom encoding", tagTime: "a time", tagRef: "a ref"}
 	if int(tag) < len(words) {

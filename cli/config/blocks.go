@@ -28,7 +28,9 @@ func (l *loader) node() {
 		l.missingf("node.name", "node.name is missing: set a unique name, such as n1")
 	}
 	if in.DataDir == "" {
-		l.missingf("node.data_dir", "node.data_dir is missing: set a directory used only by this node, such as ./data/%s", cmp.Or(in.Name, "n1"))
+		l.missingf("node.data_dir",
+			"node.data_dir is missing: set a directory used only by this node, such as ./data/%s",
+			cmp.Or(in.Name, "n1"))
 	}
 	if n := sup.NodeName(in.Name); in.Name != "" && !n.Valid() {
 		l.badName("node.name", n)
@@ -98,14 +100,18 @@ func (l *loader) rpc() {
 	}
 	switch {
 	case in.TLS != nil:
-		out.TLS = &node.TLSFiles{CA: l.abs("rpc.tls.ca", in.TLS.CA), Cert: l.abs("rpc.tls.cert", in.TLS.Cert), Key: l.abs("rpc.tls.key", in.TLS.Key)}
+		out.TLS = &node.TLSFiles{
+			CA: l.abs("rpc.tls.ca", in.TLS.CA), Cert: l.abs("rpc.tls.cert", in.TLS.Cert),
+			Key: l.abs("rpc.tls.key", in.TLS.Key),
+		}
 		l.rpcTLS(in.TLS, out.TLS)
 	case in.Insecure:
 		l.warn("rpc.insecure: anyone who can reach %s can control this cluster and run any allowed command", out.Listen)
 	default:
 		for i, s := range l.out.Node.Servers {
 			if !textutil.IsLoopback(s.Addr) {
-				l.errorf(fmt.Sprintf("cluster.servers[%d].addr", i), "%s is not a loopback address: set rpc.tls {ca, cert, key}, or rpc.insecure: true on an isolated test network", s.Addr)
+				l.errorf(fmt.Sprintf("cluster.servers[%d].addr", i),
+					"%s is not a loopback address: set rpc.tls {ca, cert, key}, or rpc.insecure: true on an isolated test network", s.Addr)
 			}
 		}
 	}
@@ -329,18 +335,23 @@ func (l *loader) exec() {
 			l.errorf(at, "invalid glob %q: %s; * matches within one path element, ** across elements", glob, err)
 		}
 		if strings.HasSuffix(glob, "/") {
-			l.warn("exec.allow: %s matches no command: use %s* for the directory's files, or %s** to include subdirectories", glob, glob, glob)
+			l.warn("exec.allow: %s matches no command: use %s* for the directory's files, or %s** to include subdirectories",
+				glob, glob, glob)
 		}
 	}
 	l.notZero("exec.logs.max_size", int64(in.Logs.MaxSize), "64KiB to 1TiB")
 	l.notZero("exec.logs.max_files", int64(in.Logs.MaxFiles), "1 to 1000")
 	l.notZero("exec.logs.max_age", int64(in.Logs.MaxAge), "at least 1m")
 	l.notZero("exec.logs.max_total", int64(in.Logs.MaxTotal), "at least 1MiB, or leave it out")
-	l.out.Node.Exec = node.ExecConfig{Enabled: in.Enabled, Isolation: in.Isolation, Allow: in.Allow, DenyEnv: in.DenyEnv, Users: in.Users, Cgroup: in.Cgroup,
+	l.out.Node.Exec = node.ExecConfig{Enabled: in.Enabled, Isolation: in.Isolation,
+		Allow: in.Allow, DenyEnv: in.DenyEnv, Users: in.Users, Cgroup: in.Cgroup,
 		Containers: node.ContainersConfig(in.Containers),
 		Uploads:    l.abs("exec.uploads", in.Uploads),
 		Volumes:    l.abs("exec.volumes", in.Volumes),
-		Logs:       guardian.LogConfig{MaxSize: int64(in.Logs.MaxSize), MaxFiles: in.Logs.MaxFiles, MaxAge: time.Duration(in.Logs.MaxAge), MaxTotal: int64(in.Logs.MaxTotal)}}
+		Logs: guardian.LogConfig{
+			MaxSize: int64(in.Logs.MaxSize), MaxFiles: in.Logs.MaxFiles, MaxAge: time.Duration(in.Logs.MaxAge),
+			MaxTotal: int64(in.Logs.MaxTotal),
+		}}
 	l.out.Node.Exec.DisableConsole = in.DisableConsole
 	l.out.Node.Exec.MemoryReserve = l.memoryReserve(in.MemoryReserve)
 	if err := guardian.Deny(in.DenyEnv).Check(); err != nil {

@@ -43,7 +43,10 @@ func parse(name string, src []byte, dir string) (*Config, error) {
 	if l.wrong[""] { // the document is not a mapping
 		return nil, l.errs
 	}
-	for _, check := range []func(){l.node, l.cluster, l.rpc, l.admin, l.exec, l.publish, l.routes, l.secrets, l.warnOfExposure, l.log, l.supervisors, l.valid, l.checkPermissions} {
+	for _, check := range []func(){
+		l.node, l.cluster, l.rpc, l.admin, l.exec, l.publish, l.routes, l.secrets,
+		l.warnOfExposure, l.log, l.supervisors, l.valid, l.checkPermissions,
+	} {
 		check()
 	}
 	if len(l.errs) > 0 {

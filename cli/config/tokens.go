@@ -41,7 +41,10 @@ func LoadTokens(name string) (list []admin.Token, warnings []string, err error) 
 		return nil, nil, err
 	}
 	if len(entries) == 0 {
-		return nil, nil, yamlfile.Errors{f.Errorf("", "the file has no tokens: expected a list of {sha256, role, name}; create one with `supnode token new`")}
+		return nil, nil, yamlfile.Errors{
+			f.Errorf("",
+				"the file has no tokens: expected a list of {sha256, role, name}; create one with `supnode token new`"),
+		}
 	}
 	seen := map[[32]byte]int{}
 	plain := false
@@ -60,11 +63,16 @@ func LoadTokens(name string) (list []admin.Token, warnings []string, err error) 
 		}
 		plain = true
 		if len(e.Token) < shortToken {
-			warnings = append(warnings, fmt.Sprintf("%s: the token %q has fewer than %d characters and could be guessed", name, token.Name, shortToken))
+			warnings = append(warnings,
+				fmt.Sprintf("%s: the token %q has fewer than %d characters and could be guessed",
+					name, token.Name, shortToken))
 		}
 	}
 	if mode := info.Mode().Perm(); plain && mode&0o077 != 0 {
-		warnings = append(warnings, fmt.Sprintf("%s contains tokens and is readable by other users (mode %04o): run chmod 600, or store sha256 instead of token", name, mode))
+		warnings = append(warnings,
+			fmt.Sprintf(
+				"%s contains tokens and is readable by other users (mode %04o): run chmod 600, or store sha256 instead of token",
+				name, mode))
 	}
 	return list, warnings, nil
 }

@@ -49,7 +49,8 @@ func (c *cluster) describeApplication(behaviors []string, running []sup.Info) {
 	if len(running) > 0 {
 		name, child = running[0].Name, "CHILD"
 	} else if len(behaviors) > 0 {
-		fmt.Fprintf(c.Out, "  echo '{name: app, children: [{id: main, behavior: %q}]}' | %s apply -%s\n", behaviors[0], c.Command, c.addrFlag())
+		fmt.Fprintf(c.Out, "  echo '{name: app, children: [{id: main, behavior: %q}]}' | %s apply -%s\n",
+			behaviors[0], c.Command, c.addrFlag())
 	}
 	fmt.Fprintf(c.Out, "  %s ps%s\n", c.Command, c.addrFlag())
 	if len(behaviors) > 0 {

@@ -31,7 +31,10 @@ func (c *cluster) startDemo(ctx context.Context, cl *api.Client) error {
 	if !c.runsDemo() {
 		return nil
 	}
-	spec := sup.Spec{Name: demoName, Strategy: sup.OneForOne, Selector: sup.RoundRobin, Intensity: &sup.Intensity{MaxRestarts: 3, Within: sup.Of(5 * time.Second), Exceeded: sup.ExceededWait}}
+	spec := sup.Spec{
+		Name: demoName, Strategy: sup.OneForOne, Selector: sup.RoundRobin,
+		Intensity: &sup.Intensity{MaxRestarts: 3, Within: sup.Of(5 * time.Second), Exceeded: sup.ExceededWait},
+	}
 	for i := 1; i <= demoChildren; i++ {
 		command := map[string]any{"command": "/bin/sh", "args": []string{"-c", script}}
 		if c.chaos != nil {
@@ -41,7 +44,9 @@ func (c *cluster) startDemo(ctx context.Context, cl *api.Client) error {
 		if err != nil {
 			return err
 		}
-		spec.Children = append(spec.Children, sup.ChildSpec{ID: sup.ChildID(fmt.Sprintf("w%d", i)), Behavior: sup.ExecBehavior, Args: []json.RawMessage{arg}})
+		spec.Children = append(spec.Children, sup.ChildSpec{
+			ID: sup.ChildID(fmt.Sprintf("w%d", i)), Behavior: sup.ExecBehavior, Args: []json.RawMessage{arg},
+		})
 	}
 	_, err := sup.Start(ctx, cl, spec)
 	if errors.As(err, new(*sup.OlderNodesError)) { // the directory holds a cluster that was not upgraded

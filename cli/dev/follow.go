@@ -55,7 +55,8 @@ func before(ctx context.Context, node *httpclient.Client, t time.Time) (uint64, 
 	for {
 		var p page
 		err := node.Get(ctx, &p, url.Values{"since": {strconv.FormatUint(since, 10)}}, "v1", "events")
-		if refused := (*httpclient.Problem)(nil); errors.As(err, &refused) && refused.Code == string(sup.CodeEventsCompacted) && refused.Bound > since {
+		if refused := (*httpclient.Problem)(nil); errors.As(err, &refused) &&
+			refused.Code == string(sup.CodeEventsCompacted) && refused.Bound > since {
 			since = refused.Bound - 1
 			continue
 		}

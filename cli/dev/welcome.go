@@ -55,7 +55,9 @@ func (c *cluster) welcome(ctx context.Context, cl *api.Client, urls []string) er
 			return err
 		}
 		if !c.runsDemo() {
-			fmt.Fprintf(c.Out, "\nKill a node to see its commands move; it is restarted after %s. Ctrl-C stops everything.\n\n", restartAfter)
+			fmt.Fprintf(c.Out,
+				"\nKill a node to see its commands move; it is restarted after %s. Ctrl-C stops everything.\n\n",
+				restartAfter)
 			return nil
 		}
 	} else if c.Application {
@@ -78,7 +80,8 @@ func (c *cluster) welcome(ctx context.Context, cl *api.Client, urls []string) er
 	fmt.Fprintf(c.Out, "Try these in another terminal:\n\n")
 	if follower != "" {
 		fmt.Fprintf(c.Out, "  kill -9 %-8d   kill %s: its commands move to the other nodes\n", c.processes[follower].pid(), follower)
-		fmt.Fprintf(c.Out, "  kill -9 %-8d   kill the leader, %s: a new one is elected and the commands move\n", c.processes[leader].pid(), leader)
+		fmt.Fprintf(c.Out, "  kill -9 %-8d   kill the leader, %s: a new one is elected and the commands move\n",
+			c.processes[leader].pid(), leader)
 	}
 	addr := c.addrFlag()
 	fmt.Fprintf(c.Out, "  %s ps %s%s\n", c.Command, demoName, addr)

@@ -46,7 +46,8 @@ const (
 var colours = map[sup.EventType]string{
 	sup.EventSupervisorStarted: green, sup.EventSupervisorStopped: yellow,
 	sup.EventChildStarted: green, sup.EventChildStopped: yellow, sup.EventChildRestarted: green, sup.EventChildMigrated: blue,
-	sup.EventNodeFailureDetected: red, sup.EventChildHanging: red, sup.EventChildUnready: yellow, sup.EventNodeJoined: blue, sup.EventNodeLeft: yellow, sup.EventNodeDraining: yellow, sup.EventNodeUndrained: blue,
+	sup.EventNodeFailureDetected: red, sup.EventChildHanging: red, sup.EventChildUnready: yellow,
+	sup.EventNodeJoined: blue, sup.EventNodeLeft: yellow, sup.EventNodeDraining: yellow, sup.EventNodeUndrained: blue,
 	sup.EventChildDisconnected: yellow, sup.EventChildReconnected: green, sup.EventNodeReleased: yellow,
 	sup.EventNodeRestarting: yellow, sup.EventNodeRestarted: green, sup.EventNodeRestartFailed: red,
 	sup.EventLeaderChanged: blue, sup.EventRestartIntensityExceeded: red, sup.EventChangeRequested: grey,

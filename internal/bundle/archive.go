@@ -57,7 +57,8 @@ func walkTar(archive io.Reader) walker {
 		}
 		buffered := bufio.NewReaderSize(raw, bufferSize)
 		if magic, _ := buffered.Peek(10); otherFormat.Match(magic) || bytes.HasPrefix(magic, []byte("\xfd7zXZ")) {
-			return invalidf("the archive is in zip, xz or bzip2 format; use tar with gzip or zstd, or upload a .zip file with supnode bundles put")
+			return invalidf(
+				"the archive is in zip, xz or bzip2 format; use tar with gzip or zstd, or upload a .zip file with supnode bundles put")
 		}
 		plain, err := decompress(buffered)
 		if err != nil {
@@ -109,7 +110,8 @@ func decompress(r *bufio.Reader) (io.ReadCloser, error) {
 // The decoder has then verified its checksum. A few zeros look like a truncated header.
 func isPadding(err error, archiveSize int64) bool {
 	const block = 512
-	return errors.Is(err, gzip.ErrHeader) || errors.Is(err, zstd.ErrMagicMismatch) || errors.Is(err, io.ErrUnexpectedEOF) && archiveSize%block == 0
+	return errors.Is(err, gzip.ErrHeader) || errors.Is(err, zstd.ErrMagicMismatch) ||
+		errors.Is(err, io.ErrUnexpectedEOF) && archiveSize%block == 0
 }
 
 // boundedReader fails after maxArchive bytes and remembers how its source ended.

@@ -38,7 +38,8 @@ var (
 const MaxFileEntries = 1024
 
 // ErrFilesTooLarge reports that a command's files exceed that limit or supervisor.MaxFileBytes.
-var ErrFilesTooLarge = fmt.Errorf("a command's files are limited to %s and %d entries; use bundle for more", sup.Size(sup.MaxFileBytes), MaxFileEntries)
+var ErrFilesTooLarge = fmt.Errorf("a command's files are limited to %s and %d entries; use bundle for more",
+	sup.Size(sup.MaxFileBytes), MaxFileEntries)
 
 func invalidf(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrInvalid, fmt.Sprintf(format, args...))

@@ -29,7 +29,8 @@ var (
 	envTemplate     = regexp.MustCompile(`(?i)(^|[._-])(example|sample|template|dist)($|\.)`)
 	credentialFiles = []string{".git-credentials", ".netrc", ".pgpass", "id_ecdsa", "id_ed25519", "id_rsa", ClusterMarker}
 	// privateKey matches a PEM key, which a YAML file indents, and the JSON file of a cloud service account.
-	privateKey = regexp.MustCompile(`(?m)(^\x{FEFF}?[ \t]*|"private_key": *")-----BEGIN [A-Z ]*PRIVATE KEY-----(\r?\n[ \t]*|\\n)[A-Za-z0-9+/]{16}`)
+	privateKey = regexp.MustCompile(
+		`(?m)(^\x{FEFF}?[ \t]*|"private_key": *")-----BEGIN [A-Z ]*PRIVATE KEY-----(\r?\n[ \t]*|\\n)[A-Za-z0-9+/]{16}`)
 	// npmToken matches a credential in an .npmrc, unless it refers to a variable.
 	npmToken = regexp.MustCompile(`(?m)^([^#;\n]*:)?_(authToken|auth|password) *= *"?[^\s"$]`)
 	// exempt matches installed packages, which are public but often ship keys for their tests, and the
@@ -103,9 +104,13 @@ func (r *review) inspect(h *tar.Header, text []byte) {
 func (r *review) checkLink(name, target string) error {
 	switch to := path.Join(path.Dir(name), target); {
 	case r.root != "" && strings.HasPrefix(target, r.root+"/"):
-		return invalidf("the link %.200q has the absolute target %.200q, but nodes unpack the files in another directory; make the link relative", name, target)
+		return invalidf(
+			"the link %.200q has the absolute target %.200q, but nodes unpack the files in another directory; make the link relative",
+			name, target)
 	case !path.IsAbs(target) && (to == ".." || strings.HasPrefix(to, "../")):
-		return invalidf("the link %.200q points to %.200q, which is outside the bundle; replace the link with a copy, or leave it out", name, target)
+		return invalidf(
+			"the link %.200q points to %.200q, which is outside the bundle; replace the link with a copy, or leave it out",
+			name, target)
 	}
 	return nil
 }

@@ -47,7 +47,9 @@ func Open(path string, omit ...fs.FileInfo) (*Source, error) {
 			return withFile(path, func(f *os.File) error { return walkTar(f)(visit) })
 		})
 	case slices.ContainsFunc(unsupportedSuffixes, hasSuffix):
-		return nil, fmt.Errorf("%s: only zip, and tar with gzip or zstd compression, are supported; extract the archive and use the directory", path)
+		return nil,
+			fmt.Errorf(
+				"%s: only zip, and tar with gzip or zstd compression, are supported; extract the archive and use the directory", path)
 	}
 	return OpenAs(path, filepath.Base(path), omit...)
 }
@@ -70,7 +72,8 @@ func OpenAs(path, name string, omit ...fs.FileInfo) (*Source, error) {
 		s.Summary, err = summarize(s.walk, nil)
 	}
 	return s.reviewed(err, &r, filepath.Dir(path), func(name string) string {
-		return fmt.Sprintf("store it with supnode secrets put, or add the line %q to %s in its directory to upload it", "!"+name, IgnoreFile)
+		return fmt.Sprintf("store it with supnode secrets put, or add the line %q to %s in its directory to upload it",
+			"!"+name, IgnoreFile)
 	})
 }
 
@@ -79,7 +82,8 @@ func openArchive(path string, walk walker) (s *Source, err error) {
 	s = &Source{Path: path, walk: walk}
 	s.Summary, err = summarize(r.watch(walk), nil)
 	return s.reviewed(err, &r, filepath.Dir(path), func(name string) string {
-		return fmt.Sprintf("make the archive without such files, or allow each with a line such as %q in %s beside the archive", "!"+name, IgnoreFile)
+		return fmt.Sprintf("make the archive without such files, or allow each with a line such as %q in %s beside the archive",
+			"!"+name, IgnoreFile)
 	})
 }
 
@@ -116,7 +120,8 @@ func (s *Source) reviewed(err error, r *review, dir string, remedy func(name str
 // content packed so far. It does not hash the files again, so the receiver must check the digest.
 func (s *Source) Pack(w io.Writer, progress func(done int64)) error {
 	const window = 1 << 20 // the decoder would move a larger one in memory after every MiB
-	compressed, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(window))
+	compressed, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest),
+		zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(window))
 	if err != nil {
 		return err
 	}

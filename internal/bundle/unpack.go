@@ -35,7 +35,9 @@ func copyTree(ctx context.Context, from, to string, uid, gid int, fits spaceChec
 		return err
 	}
 	all := func(string, fs.DirEntry) (bool, error) { return ctx.Err() == nil, ctx.Err() }
-	_, err = extract(validate, walkTree(from, all), to, &extractor{modified: info.ModTime(), mask: 0o755, top: 0o700, uid: uid, gid: gid, fits: fits})
+	_, err = extract(validate, walkTree(from, all), to, &extractor{
+		modified: info.ModTime(), mask: 0o755, top: 0o700, uid: uid, gid: gid, fits: fits,
+	})
 	return err
 }
 

@@ -87,7 +87,8 @@ func Cron(expr string, zone *time.Location) (Calendar, error) {
 		alone := strings.Repeat("* ", i) + field + strings.Repeat(" *", len(fields)-i-1)
 		if _, err := parser.Parse(alone); err != nil {
 			if extendedSyntax.MatchString(field) { // the library would advise one of its own options
-				err = errors.New("the symbols L, W and # are not supported; run on every possible day, as with 28-31, and let the job check the date")
+				err = errors.New(
+					"the symbols L, W and # are not supported; run on every possible day, as with 28-31, and let the job check the date")
 			}
 			return Calendar{}, fmt.Errorf("invalid %s %q: %w", fieldNames[i], field, err)
 		}

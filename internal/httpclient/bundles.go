@@ -28,7 +28,10 @@ func (c *Client) PutBundle(ctx context.Context, source *bundle.Source, progress 
 			failure = source.Pack(w, progress)
 			w.CloseWithError(failure)
 		})
-		ans, err = c.ask(ctx, addr, Request{Method: http.MethodPost, Path: []string{"v1", "bundles"}, Query: url.Values{"digest": {digest}}, stream: body})
+		ans, err = c.ask(ctx, addr, Request{
+			Method: http.MethodPost, Path: []string{"v1", "bundles"},
+			Query: url.Values{"digest": {digest}}, stream: body,
+		})
 		body.Close()
 		if packing.Wait(); failure != nil && !errors.Is(failure, io.ErrClosedPipe) {
 			return callbackError{failure}
@@ -41,6 +44,8 @@ func (c *Client) PutBundle(ctx context.Context, source *bundle.Source, progress 
 // DownloadBundle passes a bundle's archive to take, which is called again after each failover.
 func (c *Client) DownloadBundle(ctx context.Context, digest string, take func(io.Reader) error) error {
 	return c.failover(ctx, tryNext, func(addr string) error {
-		return c.listen(ctx, addr, "application/octet-stream", Request{Method: http.MethodGet, Path: []string{"v1", "bundles", digest}}, take)
+		return c.listen(ctx, addr, "application/octet-stream", Request{
+			Method: http.MethodGet, Path: []string{"v1", "bundles", digest},
+		}, take)
 	})
 }

@@ -501,7 +501,8 @@ func portHint(addr string, err error) string {
 		return ""
 	case u.Port() == "":
 		return "; the address has no port (the default admin port is 8101)"
-	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, io.EOF), strings.Contains(err.Error(), "malformed HTTP"): // net/http has no type for it
+		// net/http has no type for it
+	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, io.EOF), strings.Contains(err.Error(), "malformed HTTP"):
 		return "; this may be the node port instead of the admin port (8101 by default)"
 	}
 	return ""

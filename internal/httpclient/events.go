@@ -27,7 +27,9 @@ type Event struct {
 func (c *Client) Stream(ctx context.Context, since uint64, take func(Event) error) (uint64, error) {
 	err := c.failover(ctx, retryStream, func(addr string) error {
 		query := url.Values{"since": {strconv.FormatUint(since, 10)}}
-		return c.listen(ctx, addr, "text/event-stream", Request{Method: http.MethodGet, Path: []string{"v1", "events"}, Query: query}, func(in io.Reader) error {
+		return c.listen(ctx, addr, "text/event-stream", Request{
+			Method: http.MethodGet, Path: []string{"v1", "events"}, Query: query,
+		}, func(in io.Reader) error {
 			return readEvents(in, &since, take)
 		})
 	})

@@ -11,7 +11,9 @@ import (
 // begins when the one before it has taken delay, has called next or has failed. Earlier attempts
 // continue, so that a slow route still works if it is the only one. dial must return when its
 // context is done.
-func Race(ctx context.Context, n int, delay time.Duration, dial func(ctx context.Context, i int, next func()) Upstream) (winner int, first Upstream) {
+func Race(
+	ctx context.Context, n int, delay time.Duration, dial func(ctx context.Context, i int, next func()) Upstream,
+) (winner int, first Upstream) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var attempts sync.WaitGroup

@@ -146,7 +146,8 @@ func unmasqueraded(containers map[netip.Addr]string, rules string) (names []stri
 // hostEgressProblems does not report a host that has no way out itself, which is taken to be isolated on purpose.
 func hostEgressProblems() (problems []string) {
 	if value, _ := os.ReadFile("/proc/sys/net/ipv4/ip_forward"); string(value) == "0\n" {
-		problems = append(problems, "containers cannot reach other hosts, because forwarding is off; set the sysctl net.ipv4.ip_forward to 1")
+		problems = append(problems,
+			"containers cannot reach other hosts, because forwarding is off; set the sysctl net.ipv4.ip_forward to 1")
 	}
 	routes, _ := os.ReadFile("/proc/thread-self/net/route")
 	addrs, _ := net.InterfaceAddrs()

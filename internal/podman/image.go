@@ -67,7 +67,10 @@ func (e *Engine) describe(i inspection, d sup.Digest) (Image, error) {
 	if i.Os != "linux" || i.Architecture != runtime.GOARCH {
 		return Image{}, fmt.Errorf("it was built for %s/%s, but this node is linux/%s", i.Os, i.Architecture, runtime.GOARCH)
 	}
-	image := Image{Digest: d, ID: i.ID, StopSignal: signalName(i.Config.StopSignal), Entrypoint: first(i.Config.Entrypoint), Cmd: first(i.Config.Cmd)}
+	image := Image{
+		Digest: d, ID: i.ID, StopSignal: signalName(i.Config.StopSignal),
+		Entrypoint: first(i.Config.Entrypoint), Cmd: first(i.Config.Cmd),
+	}
 	image.User, image.CmdWords = i.Config.User, i.Config.Cmd
 	for volume := range i.Config.Volumes {
 		image.Config.Volumes = append(image.Config.Volumes, path.Join("/", volume))
@@ -109,7 +112,8 @@ func (h *healthcheck) probe() *sup.Liveness {
 		return sup.Of(min(max(cmp.Or(d, dockerDefault), 100*time.Millisecond), longest))
 	}
 	l := &sup.Liveness{Command: h.Test[1:], Interval: bounded(h.Interval), Timeout: bounded(h.Timeout)}
-	l.Failures, l.InitialDelay = min(max(cmp.Or(h.Retries, sup.DefaultProbeFailures), 1), 1000), max(l.Interval, sup.Of(min(h.StartPeriod, longest)))
+	l.Failures, l.InitialDelay = min(max(cmp.Or(h.Retries, sup.DefaultProbeFailures), 1), 1000),
+		max(l.Interval, sup.Of(min(h.StartPeriod, longest)))
 	if h.Test[0] == "CMD-SHELL" {
 		l.Command = append([]string{"/bin/sh", "-c"}, l.Command...)
 	}

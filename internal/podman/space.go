@@ -18,7 +18,8 @@ type storageDirs struct{ images, records, layers, temp string }
 
 // findStorage asks Podman for its directories, and removes the downloads of a previous process.
 func (e *Engine) findStorage() storageDirs {
-	out, err := run(e.ctx, "info", "--format={{.Store.GraphRoot}}\n{{.Store.GraphDriverName}}\n{{.Store.ImageCopyTmpDir}}\n{{.Store.ImageStore.Number}}")
+	out, err := run(e.ctx, "info",
+		"--format={{.Store.GraphRoot}}\n{{.Store.GraphDriverName}}\n{{.Store.ImageCopyTmpDir}}\n{{.Store.ImageStore.Number}}")
 	if err != nil && e.ctx.Err() == nil {
 		e.config.Log.Warn("cannot find Podman's storage; checking the free space of its default directories", "error", err)
 	}
@@ -35,7 +36,9 @@ func (e *Engine) findStorage() storageDirs {
 
 // pullWithinReserve pulls an image and returns its ID. The unpacked size of an image is not known in
 // advance, so a pull that takes from the reserve of a disk is canceled and undone.
-func (e *Engine) pullWithinReserve(ctx context.Context, p *pull, transport, name string, env []string, before map[string]listed) (id string, err error) {
+func (e *Engine) pullWithinReserve(
+	ctx context.Context, p *pull, transport, name string, env []string, before map[string]listed,
+) (id string, err error) {
 	dirs := e.storage()
 	temp, err := os.MkdirTemp(dirs.temp, e.prefix+"pull-") // a canceled podman leaves its downloads
 	if err != nil {

@@ -110,7 +110,8 @@ func (e *Engine) sweep(ctx context.Context, live func() map[ID]bool) (err error)
 	for range sweepAttempts {
 		// --external includes the storage of a container whose creation was interrupted.
 		// Without the filter, ps would wait for the lock of every container on the host.
-		err = errors.Join(removeDead("ps --all --external --format={{.Names}} --filter=name=^"+e.prefix, "rm --force --time=0 --volumes --ignore"),
+		err = errors.Join(removeDead("ps --all --external --format={{.Names}} --filter=name=^"+e.prefix,
+			"rm --force --time=0 --volumes --ignore"),
 			removeDead("secret ls --format={{.Name}}", "secret rm"))
 		if err == nil {
 			break

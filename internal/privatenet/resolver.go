@@ -151,7 +151,11 @@ func answerLocally(hosts string, query *dns.Msg) *dns.Msg {
 		}
 		reply := emptyReply(query, dns.RcodeSuccess)
 		if ip := net.ParseIP(addr).To4(); ip != nil && q.Qtype == dns.TypeA {
-			reply.Answer = []dns.RR{&dns.A{Hdr: dns.RR_Header{Name: q.Name, Rrtype: dns.TypeA, Class: dns.ClassINET, Ttl: recordTTL}, A: ip}}
+			reply.Answer = []dns.RR{
+				&dns.A{
+					Hdr: dns.RR_Header{Name: q.Name, Rrtype: dns.TypeA, Class: dns.ClassINET, Ttl: recordTTL}, A: ip,
+				},
+			}
 		}
 		return reply
 	}

@@ -9,7 +9,8 @@ import (
 var (
 	sensitiveName = regexp.MustCompile(`(?i)PASS|SECRET|TOKEN|KEY|_PWD?$`)
 	// harmlessWord matches the products and words that only contain a sensitive one.
-	harmlessWord = regexp.MustCompile(`(?i)KEY(CLOAK|DB|STONE|SPACE|BOARD)|(^|_)(VAL|MISS|MON)KEY|PASS(BOLT|ENGER|PORT|IVE)|(^|_)(BY|COM)PASS|TOKENIZER`)
+	harmlessWord = regexp.MustCompile(
+		`(?i)KEY(CLOAK|DB|STONE|SPACE|BOARD)|(^|_)(VAL|MISS|MON)KEY|PASS(BOLT|ENGER|PORT|IVE)|(^|_)(BY|COM)PASS|TOKENIZER`)
 	// settingName matches a setting that concerns a credential without being one, such as TLS_KEY_FILE.
 	settingName = regexp.MustCompile(`(?i)_(VERSION|TAG|IMAGE|PORT|HOST|DIR|PATH|FILE)$`)
 )

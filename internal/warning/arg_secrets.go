@@ -54,7 +54,8 @@ func argSecretWarning(child sup.Name, a sup.ExecArgs, secrets map[string]string)
 	for _, match := range argReference.FindAllStringSubmatch(text, -1) {
 		reference, name := match[0], match[1]
 		if a.ArgSecrets[name] == "" && (len(a.ArgSecrets) > 0 || secrets[name] != "") {
-			return fmt.Sprintf("%s in an argument of %s is passed literally because arg_secrets has no key %s; add the key or correct the name",
+			return fmt.Sprintf(
+				"%s in an argument of %s is passed literally because arg_secrets has no key %s; add the key or correct the name",
 				reference, child, name)
 		}
 		delete(unused, name)

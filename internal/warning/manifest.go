@@ -26,8 +26,10 @@ func Of(written, prepared *sup.Spec, now time.Time) []Warning {
 // manifest for an earlier release can get it.
 func Strict(written, prepared *sup.Spec, now time.Time) []Warning {
 	references, _ := argSecretWarnings(prepared)
-	warnings := List(Setting, slices.Concat(prepared.WarningsAt(now), intensityWarnings(prepared.Name, written), probeWarnings(prepared.Name, written),
-		backupWarnings(prepared), references)...)
+	warnings := List(Setting,
+		slices.Concat(prepared.WarningsAt(now), intensityWarnings(prepared.Name, written),
+			probeWarnings(prepared.Name, written),
+			backupWarnings(prepared), references)...)
 	return append(warnings, List(DataLoss, hostPathWarnings(nil, prepared.Name, written, nil)...)...)
 }
 
@@ -46,8 +48,10 @@ func eachSupervisor(name sup.Name, spec *sup.Spec, visit func(sup.Name, *sup.Spe
 func intensityWarnings(name sup.Name, spec *sup.Spec) (warnings []string) {
 	eachSupervisor(name, spec, func(name sup.Name, s *sup.Spec) {
 		if d := sup.DefaultIntensity; s.Intensity == nil && NeedsIntensity(s) && len(warnings) < maxWarningsOfKind {
-			warnings = append(warnings, fmt.Sprintf("%s has the default restart_intensity, so a command that crashes %d times within %s stops all of its "+
-				"children; set restart_intensity: {exceeded: wait} to keep them running, or {exceeded: stop} to confirm", name, d.MaxRestarts+1, d.Within))
+			warnings = append(warnings,
+				fmt.Sprintf("%s has the default restart_intensity, so a command that crashes %d times within %s stops all of its "+
+					"children; set restart_intensity: {exceeded: wait} to keep them running, or {exceeded: stop} to confirm",
+					name, d.MaxRestarts+1, d.Within))
 		}
 	})
 	return warnings
@@ -73,8 +77,9 @@ func keepWarnings(name sup.Name, spec *sup.Spec) (warnings []string) {
 		why := s.KeepConflict(name.Depth())
 		for _, c := range s.Children {
 			if why != "" && c.OnDisconnect == "" && c.Schedule == nil && len(warnings) < maxWarningsOfKind && c.HasNamedVolume() {
-				warnings = append(warnings, fmt.Sprintf("%s has a volume, but is killed when its node is cut off: %s, or set on_disconnect: stop to confirm",
-					name.Sub(c.ID), why))
+				warnings = append(warnings,
+					fmt.Sprintf("%s has a volume, but is killed when its node is cut off: %s, or set on_disconnect: stop to confirm",
+						name.Sub(c.ID), why))
 			}
 		}
 	})
@@ -87,8 +92,11 @@ var composeProbe = regexp.MustCompile(`"command"\s*:\s*\[\s*"CMD(-SHELL)?"`)
 func probeWarnings(name sup.Name, spec *sup.Spec) (warnings []string) {
 	eachSupervisor(name, spec, func(name sup.Name, s *sup.Spec) {
 		for _, c := range s.Children {
-			if c.FlatCommand != nil && (composeProbe.Match(c.Liveness) || composeProbe.Match(c.Ready)) && len(warnings) < maxWarningsOfKind {
-				warnings = append(warnings, fmt.Sprintf("a probe of %s would run a program named CMD; leave out CMD, or replace CMD-SHELL with /bin/sh, -c", name.Sub(c.ID)))
+			if c.FlatCommand != nil && (composeProbe.Match(c.Liveness) || composeProbe.Match(c.Ready)) &&
+				len(warnings) < maxWarningsOfKind {
+				warnings = append(warnings,
+					fmt.Sprintf("a probe of %s would run a program named CMD; leave out CMD, or replace CMD-SHELL with /bin/sh, -c",
+						name.Sub(c.ID)))
 			}
 		}
 	})
@@ -147,7 +155,8 @@ func backupWarnings(spec *sup.Spec) (warnings []string) {
 		}
 	})
 	for _, name := range slices.Sorted(maps.Keys(unused))[:min(len(unused), maxWarningsOfKind)] {
-		warnings = append(warnings, fmt.Sprintf("backups has a policy for %s, but no child of %s has a volume of that name", name, spec.Name))
+		warnings = append(warnings,
+			fmt.Sprintf("backups has a policy for %s, but no child of %s has a volume of that name", name, spec.Name))
 	}
 	return warnings
 }

@@ -28,7 +28,10 @@ var invisible = []cause{
 }
 
 var causes = []cause{
-	{regexp.MustCompile(`\b(cron|schedule):\s+[*@]([^\w]|$|hourly|daily|weekly|monthly|yearly|every)`), `put the expression in quotes, as in cron: "*/5 * * * *"`},
+	{
+		regexp.MustCompile(`\b(cron|schedule):\s+[*@]([^\w]|$|hourly|daily|weekly|monthly|yearly|every)`),
+		`put the expression in quotes, as in cron: "*/5 * * * *"`,
+	},
 	{regexp.MustCompile("^\\s*```"), "remove the Markdown code fences"},
 	{regexp.MustCompile(`\{\{|\{%|\$\{`), "templates are not expanded, and text with braces needs quotes"},
 	{joined, missingSpace},
@@ -53,14 +56,16 @@ func (f *File) explain(line int, message string) string {
 	hint := cmp.Or(f.hint(line, invisible), f.hint(line+1, invisible), f.hint(line-1, invisible), f.hint(line, causes))
 	// The YAML library tells its errors apart only by their text.
 	if hint == "" && (strings.Contains(message, "not allowed in this context") || strings.Contains(message, "expected key")) {
-		return cmp.Or(f.hint(line-1, []cause{{joined, missingSpace}}), `; check the indentation, and quote text that contains ": " or quotes`)
+		return cmp.Or(f.hint(line-1, []cause{{joined, missingSpace}}),
+			`; check the indentation, and quote text that contains ": " or quotes`)
 	}
 	return hint
 }
 
 // hasStrayNoBreak reports whether a plain scalar has a no-break space where a space would end it.
 func hasStrayNoBreak(text string) bool {
-	return strings.HasPrefix(text, noBreak) || strings.HasSuffix(text, noBreak) || strings.Contains(text, ":"+noBreak) || strings.Contains(text, noBreak+"#")
+	return strings.HasPrefix(text, noBreak) || strings.HasSuffix(text, noBreak) ||
+		strings.Contains(text, ":"+noBreak) || strings.Contains(text, noBreak+"#")
 }
 
 var (

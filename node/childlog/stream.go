@@ -228,7 +228,8 @@ func (s *stream) noteOtherNodes(ctx context.Context) {
 	}
 	s.wanted = 0
 	if others := s.from.Others(ctx, s.key, s.place.Node); len(others) > 0 {
-		s.note("%s also ran on %s; for earlier output run: supnode logs %s %s --node %s", s.key, textutil.List(others), s.key.Supervisor, s.key.Child, others[0])
+		s.note("%s also ran on %s; for earlier output run: supnode logs %s %s --node %s",
+			s.key, textutil.List(others), s.key.Supervisor, s.key.Child, others[0])
 	}
 }
 
@@ -278,7 +279,8 @@ func (s *stream) pollChild(ctx context.Context) {
 	var p *sup.Problem
 	switch {
 	case errors.As(err, &p) && (p.Code == sup.CodeChildNotFound || p.Code == sup.CodeSupervisorNotFound):
-		if rec, err = s.from.Child(ctx, s.key, false); errors.As(err, &p) && (p.Code == sup.CodeChildNotFound || p.Code == sup.CodeSupervisorNotFound) {
+		if rec, err = s.from.Child(ctx, s.key, false); errors.As(err, &p) &&
+			(p.Code == sup.CodeChildNotFound || p.Code == sup.CodeSupervisorNotFound) {
 			s.note("%s was removed: it was terminated or its supervisor stopped", s.key)
 			s.drain, s.gone = true, true
 			return
@@ -328,7 +330,8 @@ func (s *stream) notice(rec Record) {
 // move switches to the child's current node.
 func (s *stream) move() {
 	if s.place.Node != "" {
-		s.note("%s moved from node %s to node %s, incarnation %d%s", s.key, s.place.Node, s.next.Node, s.next.Inc.Token(), s.next.lastExit())
+		s.note("%s moved from node %s to node %s, incarnation %d%s",
+			s.key, s.place.Node, s.next.Node, s.next.Inc.Token(), s.next.lastExit())
 	}
 	s.place = place{Node: s.next.Node, Inc: s.next.Inc}
 	s.begins, s.drain, s.lost, s.ended = true, false, false, false

@@ -91,7 +91,10 @@ type target struct {
 // New returns a Courier. Call Use before sending or serving messages.
 func New(c Config) *Courier {
 	c.Logger = cmp.Or(c.Logger, hclog.NewNullLogger())
-	r := &Courier{node: c.Node, port: c.Port, dir: c.Directory, log: c.Logger, peers: map[target]*peerConn{}, routes: map[ref.Place]*route{}, receivers: map[sup.NodeName]*receiver{}}
+	r := &Courier{
+		node: c.Node, port: c.Port, dir: c.Directory, log: c.Logger, peers: map[target]*peerConn{},
+		routes: map[ref.Place]*route{}, receivers: map[sup.NodeName]*receiver{},
+	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.finding, r.stopFinding = context.WithCancel(context.Background())
 	return r

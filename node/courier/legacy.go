@@ -110,7 +110,10 @@ func (s *oldSender) Next() (frames []byte, err error) {
 		return nil, err
 	}
 	for _, old := range m.Messages {
-		l := request{id: old.ID, inc: actor.Incarnation(old.Inc), left: time.Duration(old.Left), value: value{json: append([]byte{}, old.Value...)}}
+		l := request{
+			id: old.ID, inc: actor.Incarnation(old.Inc), left: time.Duration(old.Left),
+			value: value{json: append([]byte{}, old.Value...)},
+		}
 		if old.ID != 0 {
 			l.left = max(l.left, time.Microsecond)
 		}

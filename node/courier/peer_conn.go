@@ -138,7 +138,8 @@ func (l *peerConn) castFast(r *route, typ string, inc actor.Incarnation, value [
 	x := r.window
 	if x == nil || x.era != l.era || x.typ != typ || x.inc != inc || l.conn == nil || l.protocol != frames || !x.hasRoom() ||
 		l.reserves && x.reserved == 0 ||
-		l.waits.messages+l.inFlight.messages >= MaxQueued || len(l.out)+l.inFlight.bytes > MaxQueuedBytes-quickValue || len(value) > quickValue {
+		l.waits.messages+l.inFlight.messages >= MaxQueued || len(l.out)+l.inFlight.bytes > MaxQueuedBytes-quickValue ||
+		len(value) > quickValue {
 		l.mu.Unlock()
 		return false
 	}

@@ -77,7 +77,8 @@ func (c *Courier) Serve(conn *rpc.MessageConn) {
 }
 
 func newReceiver(c *Courier, peer sup.NodeName, conn stream) *receiver {
-	in := &receiver{c: c, peer: peer, conn: conn, kick: make(chan struct{}, 1), room: make(chan struct{}, 1), writerDone: make(chan struct{}),
+	in := &receiver{c: c, peer: peer, conn: conn, kick: make(chan struct{}, 1),
+		room: make(chan struct{}, 1), writerDone: make(chan struct{}),
 		over: make(chan struct{}), calls: map[uint64]actorhost.Delivered{}, reservations: map[actor.Key]*reservation{}}
 	in.timer = time.AfterFunc(longTurn, in.watchdog)
 	in.timer.Stop()

@@ -65,7 +65,8 @@ func (m *message) write(l *peerConn) (err error) {
 func (c *Courier) Cast(ctx context.Context, to actor.Ref, m actor.Message) error {
 	buffer := buffers.Get().(*[]byte)
 	_, inc := to.Aim()
-	if r := c.known(&to); r != nil && m.Trace() == "" && !c.refusing.Load() && r.peerConn.modern.Load() && (inc == 0 || inc == r.at.Incarnation) {
+	if r := c.known(&to); r != nil && m.Trace() == "" && !c.refusing.Load() &&
+		r.peerConn.modern.Load() && (inc == 0 || inc == r.at.Incarnation) {
 		value, err := m.Append((*buffer)[:0])
 		*buffer = value
 		if err == nil && r.peerConn.castFast(r, m.Type(), inc, value) {
@@ -144,7 +145,9 @@ func (c *Courier) Call(ctx context.Context, to actor.Ref, m actor.Message, chain
 }
 
 // CallWithin implements actor.Timekeeper.
-func (c *Courier) CallWithin(ctx context.Context, limit time.Duration, to actor.Ref, m actor.Message, chain []actorhost.Hop, reply any) error {
+func (c *Courier) CallWithin(
+	ctx context.Context, limit time.Duration, to actor.Ref, m actor.Message, chain []actorhost.Hop, reply any,
+) error {
 	return c.call(ctx, time.Now().Add(limit), to, m, chain, reply)
 }
 
@@ -161,7 +164,10 @@ func (c *Courier) call(ctx context.Context, deadline time.Time, to actor.Ref, m 
 		err = wire.Read(a.wire, reply)
 	}
 	if err != nil {
-		return &actor.MessageError{Node: string(c.node), Key: to.Key(), Type: m.Type(), Answer: true, Err: fmt.Errorf("cannot decode the reply into %T: %w", reply, err)}
+		return &actor.MessageError{
+			Node: string(c.node), Key: to.Key(), Type: m.Type(), Answer: true,
+			Err: fmt.Errorf("cannot decode the reply into %T: %w", reply, err),
+		}
 	}
 	return nil
 }

@@ -120,7 +120,8 @@ func (i *Identity) admit(name sup.NodeName, acceptCopy bool) error {
 		i.rec = record{ID: uuid.NewString(), Name: name, location: here}
 		return i.create()
 	case name != "" && rec.Name != name:
-		return fmt.Errorf("the data directory %s belongs to node %s, not %s: correct node.name, or use a different node.data_dir for %s", i.dir, rec.Name, name, name)
+		return fmt.Errorf("the data directory %s belongs to node %s, not %s: correct node.name, or use a different node.data_dir for %s",
+			i.dir, rec.Name, name, name)
 	case !acceptCopy && !rec.location.same(here):
 		return &CopiedError{Dir: i.dir, Node: rec.Name, made: rec.location, here: here}
 	case !acceptCopy && i.setting(copyKey) != "":
@@ -160,7 +161,8 @@ func (i *Identity) create() error {
 
 func lostState(dir string) error {
 	return fmt.Errorf("%s is missing or empty, but %s exists: the node has lost its identity. "+
-		"Put the file back if it was moved; otherwise %s", filepath.Join(dir, File), store.Path(filepath.Join(dir, RaftDir)), store.ReplaceAdvice)
+		"Put the file back if it was moved; otherwise %s",
+		filepath.Join(dir, File), store.Path(filepath.Join(dir, RaftDir)), store.ReplaceAdvice)
 }
 
 // lock opens and exclusively locks state.db, unless it is given the locked file.
@@ -191,8 +193,11 @@ func lock(ctx context.Context, dir string, wait time.Duration, locked *os.File) 
 		return nil, nil, &InUseError{Dir: dir, Holders: holders(path), waited: time.Since(began)}
 	case errors.Is(err, berrors.ErrInvalid), errors.Is(err, berrors.ErrChecksum), errors.Is(err, berrors.ErrVersionMismatch):
 		return nil, nil, fmt.Errorf("%s is damaged (%w): %s", path, err, store.ReplaceAdvice)
-	case errors.Is(err, errors.ErrUnsupported), errors.Is(err, syscall.ENOLCK), errors.Is(err, syscall.ENODEV): // bbolt does not name the call
-		return nil, nil, fmt.Errorf("cannot open %s: %w; put the data directory on a file system that supports flock, mmap and fdatasync", path, err)
+		// bbolt does not name the call
+	case errors.Is(err, errors.ErrUnsupported), errors.Is(err, syscall.ENOLCK), errors.Is(err, syscall.ENODEV):
+		return nil, nil, fmt.Errorf(
+			"cannot open %s: %w; put the data directory on a file system that supports flock, mmap and fdatasync",
+			path, err)
 	}
 	return nil, nil, fmt.Errorf("cannot open %s: %w", path, store.Explain(err))
 }
@@ -306,7 +311,8 @@ func prepare(dir string) error {
 	case !st.IsDir():
 		return fmt.Errorf("node.data_dir %s is not a directory", dir)
 	case writableByOthers(dir, st.Mode()):
-		return fmt.Errorf("node.data_dir %s is writable by other users (mode %04o): chmod 700 it, or use a new directory", dir, st.Mode().Perm())
+		return fmt.Errorf("node.data_dir %s is writable by other users (mode %04o): chmod 700 it, or use a new directory",
+			dir, st.Mode().Perm())
 	}
 	return nil
 }

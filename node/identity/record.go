@@ -55,7 +55,8 @@ func read(tx *bbolt.Tx) (record, bool, error) {
 	}
 	get := func(key string) string { return string(b.Get([]byte(key))) }
 	if f := get("format"); f != format {
-		return record{}, false, fmt.Errorf("it has format %q and this supnode knows format %s: run the version that wrote it, or a newer one", f, format)
+		return record{}, false,
+			fmt.Errorf("it has format %q and this supnode knows format %s: run the version that wrote it, or a newer one", f, format)
 	}
 	var errs []error
 	number := func(key string) uint64 {
@@ -108,13 +109,17 @@ func (r record) fields() [][2]string {
 	return [][2]string{
 		{"format", format}, {"id", r.ID}, {"name", string(r.Name)}, {"cluster", r.Cluster},
 		{"generation", strconv.FormatUint(r.Gen, 10)}, {"raft", raft},
-		{"device", strconv.FormatUint(r.location.device, 10)}, {"inode", strconv.FormatUint(r.location.inode, 10)}, {"machine", r.location.machine},
+		{"device", strconv.FormatUint(r.location.device, 10)}, {"inode", strconv.FormatUint(r.location.inode, 10)},
+		{"machine", r.location.machine},
 	}
 }
 
 // placeSum checksums the location, including the fields that older versions write.
 func (r record) placeSum() string {
-	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(fmt.Appendf(nil, "%+q", []string{fmt.Sprint(r.location.device, r.location.inode), r.location.machine, r.location.system, r.location.disk})))
+	return fmt.Sprintf("%08x",
+		crc32.ChecksumIEEE(fmt.Appendf(nil, "%+q", []string{
+			fmt.Sprint(r.location.device, r.location.inode), r.location.machine, r.location.system, r.location.disk,
+		})))
 }
 
 // sum checksums the fields, because bbolt does not.

@@ -19,7 +19,12 @@ func (d *Driver) selectNode(a Select) {
 	case d.selectorSlots <- struct{}{}:
 	default:
 		d.goTask(func() {
-			d.enqueue(input{ev: Selected{ID: a.ID, Key: a.Key, Why: fmt.Sprintf("%d calls of custom selectors have not returned", maxSelectors)}})
+			d.enqueue(input{
+				ev: Selected{
+					ID: a.ID, Key: a.Key, Why: fmt.Sprintf("%d calls of custom selectors have not returned",
+						maxSelectors),
+				},
+			})
 		})
 		return
 	}
@@ -54,7 +59,8 @@ func (d *Driver) callSelector(a Select) (s Selected) {
 	defer func() {
 		if v := recover(); v != nil {
 			s.Node, s.Why = "", fmt.Sprintf("it panicked: %v", v)
-			d.log.Error("custom selector panicked", "selector", a.Selector, "child", a.Key.String(), "panic", v, "stack", string(debug.Stack()))
+			d.log.Error("custom selector panicked",
+				"selector", a.Selector, "child", a.Key.String(), "panic", v, "stack", string(debug.Stack()))
 		}
 	}()
 	f, ok := d.opts.Selectors.Get(a.Selector)

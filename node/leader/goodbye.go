@@ -49,7 +49,8 @@ func (m *Machine) handleGoodbye(s *stream, g *lease.Goodbye) {
 			return
 		}
 		v.leaving = true
-		m.queues.agents = append(m.queues.agents, newItem(fsm.Command{Leave: &fsm.Leave{Node: v.name, Session: v.session, Paced: true}}, s.id))
+		m.queues.agents = append(m.queues.agents,
+			newItem(fsm.Command{Leave: &fsm.Leave{Node: v.name, Session: v.session, Paced: true}}, s.id))
 		m.moves.scanAt = m.now
 	}
 }

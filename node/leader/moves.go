@@ -186,7 +186,9 @@ func (m *Machine) advanceDeparture(v *member, d *departure, all bool) {
 				// A temporary child is not stopped early: it stays if it is running when the Move
 				// commits.
 				if c.Spec.Restart.OnNodeLoss() != sup.Remove {
-					stops = append(stops, lease.Stop{Session: v.session, Key: k, Inc: c.Inc, Timeout: int64(c.ShutdownTimeout()), Move: true})
+					stops = append(stops, lease.Stop{
+						Session: v.session, Key: k, Inc: c.Inc, Timeout: int64(c.ShutdownTimeout()), Move: true,
+					})
 				}
 			case verdictCancel:
 				m.queueMove(c)
@@ -466,5 +468,7 @@ func (m *Machine) stopInPlace(v *member, d *departure) {
 		return
 	}
 	d.stopInPlaceStream = v.stream.id
-	m.send(v.stream, lease.ToAgent{Farewell: &lease.Farewell{StopInPlace: "the remaining children are temporary, or no other node can take them"}})
+	m.send(v.stream, lease.ToAgent{
+		Farewell: &lease.Farewell{StopInPlace: "the remaining children are temporary, or no other node can take them"},
+	})
 }

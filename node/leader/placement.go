@@ -276,7 +276,8 @@ func (m *Machine) findCandidates(t target, k class) *choice {
 	var reasons []sup.NodeReason
 	var nonePlanned fsm.Planned // withCapacity counts them
 	silent, restarting, live, withBehavior := false, false, 0, 0
-	if n := m.st.Node(k.pin); n != nil && m.isCandidate(m.syncMember(n)) && m.st.Ineligible(t.child, n)+m.st.NoRoom(t.child, n.Name, &nonePlanned) == "" {
+	if n := m.st.Node(k.pin); n != nil && m.isCandidate(m.syncMember(n)) &&
+		m.st.Ineligible(t.child, n)+m.st.NoRoom(t.child, n.Name, &nonePlanned) == "" {
 		c.eligible = []sup.Candidate{{Name: n.Name, Children: m.st.CountOn(n.Name) + m.placer.planned[n.Name]}}
 		return c // a per-node set has a class for each node, so a scan would be quadratic
 	}
@@ -332,7 +333,9 @@ func (m *Machine) findCandidates(t target, k class) *choice {
 			Detail: fmt.Sprintf("%s behavior %q: %s", who, behavior, sup.WhereIsBehavior(behavior))}
 	default:
 		if k.pin != "" && m.st.Node(k.pin) == nil {
-			reasons = append(reasons, sup.NodeReason{Node: k.pin, Reason: "the child is pinned to it, and no node of this name has ever joined"})
+			reasons = append(reasons, sup.NodeReason{
+				Node: k.pin, Reason: "the child is pinned to it, and no node of this name has ever joined",
+			})
 			slices.SortFunc(reasons, func(a, b sup.NodeReason) int { return strings.Compare(string(a.Node), string(b.Node)) })
 		}
 		c.problem = &sup.Problem{Code: sup.CodeNoAvailableNode, Reasons: reasons[:min(len(reasons), maxReasons)]}

@@ -44,7 +44,9 @@ type snapshots struct {
 	created  atomic.Int64 // time of the last Create, in Unix milliseconds
 }
 
-func (s *snapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, ci uint64, t raft.Transport) (raft.SnapshotSink, error) {
+func (s *snapshots) Create(
+	v raft.SnapshotVersion, index, term uint64, c raft.Configuration, ci uint64, t raft.Transport,
+) (raft.SnapshotSink, error) {
 	if err := s.latch.open(); err != nil {
 		return nil, err
 	}
@@ -153,7 +155,8 @@ func damaged(dir string, log Log, first uint64, names []snapshotName, readable f
 		before = names[1].index
 	}
 	var last raft.Log
-	if err := log.GetLog(newest.index, &last); err == nil && last.Term == newest.term && first <= before+1 && (before > 0 || len(names) == 1) {
+	if err := log.GetLog(newest.index, &last); err == nil && last.Term == newest.term &&
+		first <= before+1 && (before > 0 || len(names) == 1) {
 		return fmt.Errorf("%s (%w): move it away and start again; the log and earlier snapshots are sufficient", what, cause)
 	}
 	return fmt.Errorf("%s (%w): %s", what, cause, ReplaceAdvice)

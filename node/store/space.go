@@ -24,7 +24,10 @@ func Explain(err error) error {
 		cause  error
 		remedy string
 	}{
-		{unix.ENOSPC, "free some space on this disk, or enlarge it, and start the node if it has exited; nothing that was acknowledged is lost"},
+		{
+			unix.ENOSPC,
+			"free some space on this disk, or enlarge it, and start the node if it has exited; nothing that was acknowledged is lost",
+		},
 		{unix.EDQUOT, "free some space or raise the quota, and start the node if it has exited; nothing that was acknowledged is lost"},
 		{unix.EROFS, "remount the file system read-write and restart the node; check the " +
 			"disk, because errors often cause a read-only remount"},

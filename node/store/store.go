@@ -137,7 +137,8 @@ func verify(o Options, log Log, files raft.SnapshotStore) (newest Position, err 
 	case reinstalled(metas):
 		err = discardAfterGap(o, log)
 	default:
-		return newest, fmt.Errorf("the Raft log %s begins at entry %d and no snapshot in %s reaches it (they were removed, or are another node's): %s",
+		return newest, fmt.Errorf(
+			"the Raft log %s begins at entry %d and no snapshot in %s reaches it (they were removed, or are another node's): %s",
 			Path(o.Dir), begins, snapshotDir(o.Dir), ReplaceAdvice)
 	}
 	if err != nil {

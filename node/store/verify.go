@@ -206,7 +206,8 @@ func (t *tree) elements(page []byte, name string, low, high []byte, depth int) e
 		}
 		keys[i] = element[at : at+key]
 		switch {
-		case i > 0 && bytes.Compare(last, keys[i]) >= 0, low != nil && bytes.Compare(keys[i], low) < 0, high != nil && bytes.Compare(keys[i], high) >= 0:
+		case i > 0 && bytes.Compare(last, keys[i]) >= 0, low != nil && bytes.Compare(keys[i], low) < 0,
+			high != nil && bytes.Compare(keys[i], high) >= 0:
 			return fmt.Errorf("%s: key %d is out of order", name, i)
 		}
 		last = keys[i]

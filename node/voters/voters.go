@@ -87,7 +87,8 @@ func MayRemove(conf []Found, id raft.ServerID) string {
 	if stay == 0 {
 		return "it is the only server"
 	}
-	return fmt.Sprintf("no majority would remain: of %d remaining servers, %d would be up to date (%s)", stay, have, strings.Join(without, "; "))
+	return fmt.Sprintf("no majority would remain: of %d remaining servers, %d would be up to date (%s)",
+		stay, have, strings.Join(without, "; "))
 }
 
 // IsLost reports whether the voters that are not gone are too few for a quorum.
@@ -98,5 +99,7 @@ func IsLost(all []raft.ServerID, gone func(raft.ServerID) bool) bool {
 
 // Joins reports whether s is part of an unfinished join or replacement.
 func Joins(conf []raft.Server, s raft.Server) bool {
-	return s.Suffrage != raft.Voter || slices.ContainsFunc(conf, func(o raft.Server) bool { return o.ID != s.ID && rpc.NodeOf(o.ID) == rpc.NodeOf(s.ID) })
+	return s.Suffrage != raft.Voter || slices.ContainsFunc(conf, func(o raft.Server) bool {
+		return o.ID != s.ID && rpc.NodeOf(o.ID) == rpc.NodeOf(s.ID)
+	})
 }

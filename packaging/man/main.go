@@ -20,5 +20,7 @@ func write(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	return doc.GenManTree(cli.Program{}.Command(cli.IO{}), &doc.GenManHeader{Title: "SUPNODE", Section: "1", Source: "supnode", Manual: "supnode"}, dir)
+	return doc.GenManTree(cli.Program{}.Command(cli.IO{}), &doc.GenManHeader{
+		Title: "SUPNODE", Section: "1", Source: "supnode", Manual: "supnode",
+	}, dir)
 }

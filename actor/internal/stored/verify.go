@@ -170,7 +170,8 @@ func decodesItself(t reflect.Type) bool {
 	}
 	for i := 0; t.Kind() == reflect.Struct && i < t.NumField(); i++ {
 		f := t.Field(i)
-		if f.Anonymous && (decodesItself(f.Type) || f.Type.Kind() == reflect.Pointer && f.Type.Implements(reflect.TypeFor[json.Unmarshaler]())) {
+		if f.Anonymous && (decodesItself(f.Type) ||
+			f.Type.Kind() == reflect.Pointer && f.Type.Implements(reflect.TypeFor[json.Unmarshaler]())) {
 			return false
 		}
 	}

@@ -21,7 +21,8 @@ func (c *command) alarms() *cobra.Command {
 			k := session.ChildKey(args[0], append(args, "")[1])
 			return session.DisplayList(cmd.Context(), c.Session, func(cl *api.Client, ctx context.Context) ([]supervisor.AlarmInfo, error) {
 				all, err := cl.Alarms(ctx, k, failing)
-				if child, ok := k.Supervisor.Parent(); ok && k.Child == "" && session.ProblemCode(err) == supervisor.CodeSupervisorNotFound {
+				if child, ok := k.Supervisor.Parent(); ok && k.Child == "" &&
+					session.ProblemCode(err) == supervisor.CodeSupervisorNotFound {
 					return cl.Alarms(ctx, child, failing)
 				}
 				return all, err
@@ -30,7 +31,8 @@ func (c *command) alarms() *cobra.Command {
 	}
 	list.Flags().BoolVar(&failing, "failing", false, "list only those with a failed attempt")
 	cancel := &cobra.Command{
-		Use: "rm SUP CHILD NAME", Short: "Permanently remove an alarm or an undelivered durable message", Args: session.Takes("SUP", "CHILD", "NAME"),
+		Use: "rm SUP CHILD NAME", Short: "Permanently remove an alarm or an undelivered durable message",
+		Args: session.Takes("SUP", "CHILD", "NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return session.Display(cmd.Context(), c.Session, func(cl *api.Client, ctx context.Context) (any, error) {
 				return nil, cl.CancelAlarm(ctx, session.ChildKey(args[0], args[1]), args[2])
@@ -49,7 +51,10 @@ func (c *command) printAlarms(all []supervisor.AlarmInfo) error {
 		if !a.NextAttempt.IsZero() {
 			next = describe.WholeSeconds(&a.NextAttempt)
 		}
-		rows = append(rows, []string{fmt.Sprintf("%s/%s", a.Supervisor, a.Child), a.Name, a.Type, a.To, next, fmt.Sprint(a.Attempts), a.LastError})
+		rows = append(rows, []string{
+			fmt.Sprintf("%s/%s", a.Supervisor, a.Child), a.Name, a.Type,
+			a.To, next, fmt.Sprint(a.Attempts), a.LastError,
+		})
 	}
 	return session.Table(c.Out, rows)
 }

@@ -53,7 +53,8 @@ func (c *command) checkpoints() *cobra.Command {
 			if err != nil {
 				return session.Usagef("read checkpoint: %w", err)
 			}
-			return session.Display(cmd.Context(), c.Session, store(args, state), c.LinePrinter("%s/%s: checkpoint saved for the next start", args[0], args[1]))
+			return session.Display(cmd.Context(), c.Session, store(args, state),
+				c.LinePrinter("%s/%s: checkpoint saved for the next start", args[0], args[1]))
 		},
 	}
 	remove := &cobra.Command{

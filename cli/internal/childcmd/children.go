@@ -37,7 +37,8 @@ func (c *command) children() *cobra.Command {
 		},
 	}
 	restart := &cobra.Command{
-		Use: "restart SUP CHILD", Short: "Restart a child without counting toward the restart intensity", Args: session.Takes("SUP", "CHILD"),
+		Use: "restart SUP CHILD", Short: "Restart a child without counting toward the restart intensity",
+		Args: session.Takes("SUP", "CHILD"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := cmd.Context(), func() {}
 			if c.Timeout > 0 {
@@ -47,12 +48,14 @@ func (c *command) children() *cobra.Command {
 			op := rollout.Explained(c.Session, args[0], session.Action((*api.Client).RestartChild, session.ChildKey(args[0], args[1])))
 			err := session.Display(session.AtOnce(ctx, now), c.Session, op, c.PrintChild)
 			if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				return fmt.Errorf("%s/%s did not restart within %s; the restart may still complete: supnode show %s %s", args[0], args[1], c.Timeout, args[0], args[1])
+				return fmt.Errorf("%s/%s did not restart within %s; the restart may still complete: supnode show %s %s",
+					args[0], args[1], c.Timeout, args[0], args[1])
 			}
 			return err
 		},
 	}
-	restart.Flags().DurationVar(&c.Timeout, "timeout", 0, "how long to wait for a leader (default 10s) and for the child to start (default: no limit)")
+	restart.Flags().DurationVar(&c.Timeout, "timeout", 0,
+		"how long to wait for a leader (default 10s) and for the child to start (default: no limit)")
 	stop := &cobra.Command{
 		Use: "stop SUP CHILD", Short: "Stop a child until it is restarted; nothing is deleted", Args: session.Takes("SUP", "CHILD"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -131,7 +134,8 @@ func (c *command) showChild(ctx context.Context, sup, id string) error {
 
 func (c *command) signalChild() *cobra.Command {
 	return &cobra.Command{
-		Use: "signal SUP CHILD SIGNAL", Short: "Send a signal, such as HUP, to a command's main process", Args: session.Takes("SUP", "CHILD", "SIGNAL"),
+		Use: "signal SUP CHILD SIGNAL", Short: "Send a signal, such as HUP, to a command's main process",
+		Args: session.Takes("SUP", "CHILD", "SIGNAL"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			signal, err := supervisor.ParseSignal(args[2])
 			if err != nil {
@@ -145,7 +149,10 @@ func (c *command) signalChild() *cobra.Command {
 }
 
 func (c *command) listChildren() *cobra.Command {
-	cmd := &cobra.Command{Use: "list [SUP]", Short: "List a supervisor's children in start order, or all children", Args: session.TakesOptional("SUP")}
+	cmd := &cobra.Command{
+		Use: "list [SUP]", Short: "List a supervisor's children in start order, or all children",
+		Args: session.TakesOptional("SUP"),
+	}
 	filter := childFilterFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {

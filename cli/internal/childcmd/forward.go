@@ -44,7 +44,8 @@ const (
 func (c *command) forward() *cobra.Command {
 	f := &forwarder{c: c}
 	cmd := &cobra.Command{
-		Use: "forward LISTEN TARGET", Short: "Forward a local port to a child or replica set on any node", Args: session.Takes("LISTEN", "TARGET"),
+		Use: "forward LISTEN TARGET", Short: "Forward a local port to a child or replica set on any node",
+		Args: session.Takes("LISTEN", "TARGET"),
 		Long: "Accept TCP connections and forward them to a command, wherever it runs. Connections to a\n" +
 			"replica set rotate over its ready replicas. While the target restarts or moves, new\n" +
 			"connections wait.\n\n" +
@@ -218,7 +219,8 @@ func (f *forwarder) connect(ctx context.Context) (mux.Upstream, error) {
 			if err == nil {
 				return upstream
 			}
-			if last := failure.Load(); ctx.Err() == nil && (last == nil || session.ProblemCode(err) != "" || session.ProblemCode(*last) == "") {
+			if last := failure.Load(); ctx.Err() == nil &&
+				(last == nil || session.ProblemCode(err) != "" || session.ProblemCode(*last) == "") {
 				failure.Store(&err)
 			}
 			switch session.ProblemCode(err) {

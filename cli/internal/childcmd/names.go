@@ -40,7 +40,8 @@ func (c *command) names() *cobra.Command {
 	remove := &cobra.Command{
 		Use: "rm NAME", Short: "Unregister a name; the child keeps running", Args: session.Takes("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return session.Display(cmd.Context(), c.Session, session.Action((*api.Client).DeleteName, args[0]), c.LinePrinter("name %s unregistered", args[0]))
+			return session.Display(cmd.Context(), c.Session, session.Action((*api.Client).DeleteName, args[0]),
+				c.LinePrinter("name %s unregistered", args[0]))
 		},
 	}
 	call, cast := c.call(aName), c.cast(aName)

@@ -17,7 +17,10 @@ import (
 )
 
 func (c *command) ps() *cobra.Command {
-	cmd := &cobra.Command{Use: "ps [SUP[/CHILD]]", Short: "List all children, or those in one supervisor's tree", Args: session.TakesOptional("SUP")}
+	cmd := &cobra.Command{
+		Use: "ps [SUP[/CHILD]]", Short: "List all children, or those in one supervisor's tree",
+		Args: session.TakesOptional("SUP"),
+	}
 	cmd.Long = cmd.Short + ".\n\n" +
 		"RESTARTS counts the restarts after a failure of the child or its node, but no deploys, moves or\n" +
 		"requested restarts. VERSION is the image or the bundle."
@@ -33,8 +36,12 @@ func (c *command) ps() *cobra.Command {
 func childFilterFlags(cmd *cobra.Command) *api.ChildFilter {
 	f := &api.ChildFilter{}
 	cmd.Flags().StringVar((*string)(&f.Node), "node", "", "only children on this node")
-	states := []string{"pending", "starting", "running", "stopping", "restarting", "backoff", "disconnected", "passive", "idle", "exited", "stopped", "ended"}
-	session.AddChoiceFlag(cmd, (*string)(&f.Status), "status", "", "only children that are "+session.OneOf(states)+" (the last 100 removed children)", states...)
+	states := []string{
+		"pending", "starting", "running", "stopping", "restarting", "backoff",
+		"disconnected", "passive", "idle", "exited", "stopped", "ended",
+	}
+	session.AddChoiceFlag(cmd, (*string)(&f.Status), "status", "",
+		"only children that are "+session.OneOf(states)+" (the last 100 removed children)", states...)
 	return f
 }
 

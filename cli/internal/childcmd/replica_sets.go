@@ -33,7 +33,9 @@ func (c *command) acceptsSet(cmd *cobra.Command, now *bool) {
 		}
 		active := slices.ContainsFunc(replicas, func(ch supervisor.ChildInfo) bool { return !rollout.IsDown(ch) })
 		if verb == "restart" && active && !*now {
-			return rollout.Restart(ctx, c.Session, sup, supervisor.RestartOptions{Set: replicas[0].ReplicaOf, MinHealthyTime: supervisor.Of(rollout.DefaultWatch)})
+			return rollout.Restart(ctx, c.Session, sup, supervisor.RestartOptions{
+				Set: replicas[0].ReplicaOf, MinHealthyTime: supervisor.Of(rollout.DefaultWatch),
+			})
 		}
 		method, done := (*api.Client).StopChild, "stopped"
 		if verb == "restart" {

@@ -27,7 +27,9 @@ func (c *command) top() *cobra.Command {
 				return session.Usagef("--limit must be between 1 and %d", supervisor.MaxUsageCommands)
 			}
 			query := url.Values{"supervisor": {strings.Join(args, "")}, "node": {node}, "sort": {order}, "limit": {fmt.Sprint(limit)}}
-			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "usage"}, Query: query}, session.Decoded(c.printTop))
+			return c.Show(cmd.Context(), httpclient.Request{
+				Method: http.MethodGet, Path: []string{"v1", "usage"}, Query: query,
+			}, session.Decoded(c.printTop))
 		},
 	}
 	cmd.Flags().StringVar(&node, "node", "", "only commands on this node")

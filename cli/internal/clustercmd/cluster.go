@@ -22,18 +22,22 @@ func (c *command) clusterGroup() *cobra.Command {
 	show := &cobra.Command{
 		Use: "show", Short: "Show the cluster's ID, version and settings", Args: session.Takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "cluster"}}, session.Decoded(func(i supervisor.ClusterInfo) error {
-				return session.Pairs(c.Out, [][2]string{
-					{"id", i.ID},
-					{"version", fmt.Sprintf("%d%s", i.Version, upgradable(i))},
-					{"lease_ttl", i.LeaseTTL.String()},
-					{"heartbeat_interval", i.HeartbeatInterval.String()},
-					{"fast_failover", i.FastFailover},
-					{"event_history", supervisor.Size(i.EventHistory).String()},
-					{"retained_bytes", describe.When(i.RetainedBytes > 0, fmt.Sprintf("%s (%d bytes in use)", supervisor.Size(i.RetainedBytes), i.RetainedInUse))},
-					{"node_lost_after", i.NodeLostAfter.String()},
-				})
-			}))
+			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "cluster"}},
+				session.Decoded(func(i supervisor.ClusterInfo) error {
+					return session.Pairs(c.Out, [][2]string{
+						{"id", i.ID},
+						{"version", fmt.Sprintf("%d%s", i.Version, upgradable(i))},
+						{"lease_ttl", i.LeaseTTL.String()},
+						{"heartbeat_interval", i.HeartbeatInterval.String()},
+						{"fast_failover", i.FastFailover},
+						{"event_history", supervisor.Size(i.EventHistory).String()},
+						{
+							"retained_bytes", describe.When(i.RetainedBytes > 0, fmt.Sprintf("%s (%d bytes in use)",
+								supervisor.Size(i.RetainedBytes), i.RetainedInUse)),
+						},
+						{"node_lost_after", i.NodeLostAfter.String()},
+					})
+				}))
 		},
 	}
 	set, shutdown, upgrade := c.clusterSet(), c.clusterShutdown(), c.clusterUpgrade()
@@ -57,7 +61,8 @@ func (c *command) clusterUpgrade() *cobra.Command {
 			return c.Show(cmd.Context(), upgrade, session.Decoded(c.printUpgrade))
 		},
 	}
-	cmd.Flags().BoolVar(&expandSecrets, "expand-secrets", false, "accept that ${NAME} in a stored env is replaced by the child's secret of that name")
+	cmd.Flags().BoolVar(&expandSecrets, "expand-secrets", false,
+		"accept that ${NAME} in a stored env is replaced by the child's secret of that name")
 	return cmd
 }
 
@@ -107,7 +112,9 @@ func (c *command) clusterSet() *cobra.Command {
 			case len(servers) == 0 || dry && c.JSON():
 				return refusal
 			case dry:
-				_, err := fmt.Fprintf(c.Out, "would restart %s in place to shorten election timeouts, then change the settings\n", nodeList(servers))
+				_, err := fmt.Fprintf(c.Out,
+					"would restart %s in place to shorten election timeouts, then change the settings\n",
+					nodeList(servers))
 				return err
 			}
 			if err := c.restartForLease(cmd.Context(), servers, body); err != nil {

@@ -41,26 +41,27 @@ func (c *command) drainAndWait(ctx context.Context, node supervisor.NodeName) er
 	}
 	var last supervisor.NodeInfo
 	defer func() { c.warnOfVolumes(last) }()
-	r, err := session.PollUntil(ctx, c.Session, c.Timeout, session.With((*api.Client).Node, node), func(n supervisor.NodeInfo) (string, error) {
-		last = n
-		if waiting, err := notEmpty(n); waiting != "" || err != nil {
-			return waiting, err
-		}
-		for ; len(moving) > 0; moving = moving[1:] {
-			k := supervisor.Key{Supervisor: moving[0].Supervisor, Child: moving[0].ID}
-			switch ch, err := cl.Child(ctx, k); {
-			case moving[0].PerNode:
-			case ch.Schedule != nil: // its run has ended, and the next one may have to wait for this node
-			case err != nil && httpclient.Passing(err), ch.Status == supervisor.StatusStarting, ch.Status == supervisor.StatusRestarting:
-				return fmt.Sprintf("%s: waiting for %s to start", node, k), nil
-			case ch.Status == supervisor.StatusPending || ch.Status == supervisor.StatusBackoff:
-				return "", fmt.Errorf("%s is empty, but %s is not running elsewhere (status: %s)", node, k, ch.Status)
-			case ch.LastExit != nil && ch.LastExit.Leftovers != "":
-				c.WarnOfLeftovers(k.String(), ch.LastExit.Leftovers)
+	r, err := session.PollUntil(ctx, c.Session, c.Timeout, session.With((*api.Client).Node, node),
+		func(n supervisor.NodeInfo) (string, error) {
+			last = n
+			if waiting, err := notEmpty(n); waiting != "" || err != nil {
+				return waiting, err
 			}
-		}
-		return "", nil
-	})
+			for ; len(moving) > 0; moving = moving[1:] {
+				k := supervisor.Key{Supervisor: moving[0].Supervisor, Child: moving[0].ID}
+				switch ch, err := cl.Child(ctx, k); {
+				case moving[0].PerNode:
+				case ch.Schedule != nil: // its run has ended, and the next one may have to wait for this node
+				case err != nil && httpclient.Passing(err), ch.Status == supervisor.StatusStarting, ch.Status == supervisor.StatusRestarting:
+					return fmt.Sprintf("%s: waiting for %s to start", node, k), nil
+				case ch.Status == supervisor.StatusPending || ch.Status == supervisor.StatusBackoff:
+					return "", fmt.Errorf("%s is empty, but %s is not running elsewhere (status: %s)", node, k, ch.Status)
+				case ch.LastExit != nil && ch.LastExit.Leftovers != "":
+					c.WarnOfLeftovers(k.String(), ch.LastExit.Leftovers)
+				}
+			}
+			return "", nil
+		})
 	if err != nil {
 		return err
 	}
@@ -70,7 +71,8 @@ func (c *command) drainAndWait(ctx context.Context, node supervisor.NodeName) er
 // warnOfVolumes names the data that a drain leaves on a node.
 func (c *command) warnOfVolumes(n supervisor.NodeInfo) {
 	if len(n.Volumes) > 0 {
-		fmt.Fprintf(c.Err, "warning: a drain does not move volumes, and %s has the only current copy of %s; run `supnode volumes move` before you give up the host\n",
+		fmt.Fprintf(c.Err,
+			"warning: a drain does not move volumes, and %s has the only current copy of %s; run `supnode volumes move` before you give up the host\n",
 			n.Name, eventline.Printable(strings.Join(n.Volumes, ", ")))
 	}
 }

@@ -51,7 +51,9 @@ func (c *command) restartNodes() *cobra.Command {
 }
 
 // restartNode restarts one node in place and shows its progress.
-func (c *command) restartNode(ctx context.Context, name supervisor.NodeName, nodes []supervisor.NodeInfo) (r session.Result[supervisor.NodeInfo], err error) {
+func (c *command) restartNode(
+	ctx context.Context, name supervisor.NodeName, nodes []supervisor.NodeInfo,
+) (r session.Result[supervisor.NodeInfo], err error) {
 	began := time.Now()
 	if !c.JSON() {
 		fmt.Fprintf(c.Err, "%s: checking the installed binary and the config file\n", name)
@@ -62,12 +64,13 @@ func (c *command) restartNode(ctx context.Context, name supervisor.NodeName, nod
 		return r, session.WithUpgradeHint(err, "supnode 0.3 and earlier cannot restart in place; restart each node in the ordinary way "+
 			"(systemctl restart supnode), one host at a time, then run supnode cluster upgrade")
 	}
-	r, err = session.PollUntil(ctx, c.Session, c.Timeout, session.With((*api.Client).Node, name), func(n supervisor.NodeInfo) (string, error) {
-		if finished, err := n.RestartFinished(started); finished {
-			return "", err
-		}
-		return fmt.Sprintf("%s: %s", name, describeRestart(n)), nil
-	})
+	r, err = session.PollUntil(ctx, c.Session, c.Timeout, session.With((*api.Client).Node, name),
+		func(n supervisor.NodeInfo) (string, error) {
+			if finished, err := n.RestartFinished(started); finished {
+				return "", err
+			}
+			return fmt.Sprintf("%s: %s", name, describeRestart(n)), nil
+		})
 	if agents := httpclient.DependentAgents(nodes, name); err == nil && len(agents) > 0 {
 		_, err = session.PollUntil(ctx, c.Session, c.Timeout, (*api.Client).Nodes, func(now []supervisor.NodeInfo) (string, error) {
 			return httpclient.AgentsResumed(name, agents, now)
@@ -151,5 +154,6 @@ func describeGuardian(n supervisor.NodeInfo) string {
 	if n.Restart == nil || n.Restart.GuardianVersion == 0 {
 		return ""
 	}
-	return fmt.Sprintf("keeps running across restarts in place, with the binary that started it (for cluster version %d)", n.Restart.GuardianVersion)
+	return fmt.Sprintf("keeps running across restarts in place, with the binary that started it (for cluster version %d)",
+		n.Restart.GuardianVersion)
 }

@@ -28,7 +28,9 @@ func (c *command) upgradeNodes() *cobra.Command {
 			}
 			plan := &provision.Plan{Dir: dir}
 			if conn, _ := c.Connection(); !plan.SignedBy(conn.CA) {
-				return session.Usagef("%s is not the directory of this context's cluster; pass the --dir and --context of supnode init", dir)
+				return session.Usagef(
+					"%s is not the directory of this context's cluster; pass the --dir and --context of supnode init",
+					dir)
 			}
 			var hosts []provision.Host
 			for _, n := range slices.DeleteFunc(nodes, isAbsent) {

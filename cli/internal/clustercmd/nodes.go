@@ -26,27 +26,29 @@ func (c *command) nodes() *cobra.Command {
 		Long: "List nodes. CPU, MEMORY and DISK show the share in use and the total, for the whole host. DISK is\n" +
 			"the file system of data_dir. For these figures in JSON, use supnode top -o json.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return session.Display(cmd.Context(), c.Session, (*api.Client).Nodes, session.Decoded(func(l struct{ Nodes []supervisor.NodeInfo }) error {
-				rows := [][]string{{"NAME", "STATUS", "ROLE", "CHILDREN", "LEASE", "ADDR", "CPU", "MEMORY", "DISK", "TAGS"}}
-				hosts := c.hostUsage(cmd.Context())
-				for _, n := range l.Nodes {
-					row := []string{string(n.Name), nodeStatus(n), n.Role, fmt.Sprint(n.ChildCount), lease(n), n.Addr}
-					rows = append(rows, slices.Concat(row, hostColumns(hosts[n.Name]), []string{describe.Tags(n.Tags)}))
-				}
-				if slices.ContainsFunc(l.Nodes, reservesMemory) {
-					rows[0] = append(rows[0], "RESERVED", "FREE")
-					for i, n := range l.Nodes {
-						rows[i+1] = append(rows[i+1], memoryColumns(n)...)
+			return session.Display(cmd.Context(), c.Session, (*api.Client).Nodes,
+				session.Decoded(func(l struct{ Nodes []supervisor.NodeInfo }) error {
+					rows := [][]string{{"NAME", "STATUS", "ROLE", "CHILDREN", "LEASE", "ADDR", "CPU", "MEMORY", "DISK", "TAGS"}}
+					hosts := c.hostUsage(cmd.Context())
+					for _, n := range l.Nodes {
+						row := []string{string(n.Name), nodeStatus(n), n.Role, fmt.Sprint(n.ChildCount), lease(n), n.Addr}
+						rows = append(rows, slices.Concat(row, hostColumns(hosts[n.Name]), []string{describe.Tags(n.Tags)}))
 					}
-				}
-				return session.Table(c.Out, rows)
-			}))
+					if slices.ContainsFunc(l.Nodes, reservesMemory) {
+						rows[0] = append(rows[0], "RESERVED", "FREE")
+						for i, n := range l.Nodes {
+							rows[i+1] = append(rows[i+1], memoryColumns(n)...)
+						}
+					}
+					return session.Table(c.Out, rows)
+				}))
 		},
 	}
 	show := &cobra.Command{
 		Use: "show NODE", Short: "Show a node's status", Args: session.Takes("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return session.Display(cmd.Context(), c.Session, session.With((*api.Client).Node, supervisor.NodeName(args[0])), session.Decoded(func(n supervisor.NodeInfo) error {
+			return session.Display(cmd.Context(), c.Session, session.With((*api.Client).Node,
+				supervisor.NodeName(args[0])), session.Decoded(func(n supervisor.NodeInfo) error {
 				return session.Pairs(c.Out, append([][2]string{
 					{"name", string(n.Name)},
 					{"status", nodeStatus(n)},
@@ -66,20 +68,22 @@ func (c *command) nodes() *cobra.Command {
 			}))
 		},
 	}
-	drain := c.changeNode((*api.Client).StartDrain, "drain", "Move children off a node and stop placing new ones on it", session.Decoded(func(n supervisor.NodeInfo) error {
-		fmt.Fprintf(c.Out, "%s is draining; to see progress: supnode nodes show %s\n", n.Name, n.Name)
-		c.warnOfVolumes(n)
-		return nil
-	}))
-	c.waitsForDrain(drain)
-	undrain := c.changeNode((*api.Client).Undrain, "undrain", "Allow children on a drained node again", session.Decoded(func(n supervisor.NodeInfo) error {
-		if n.Status != "up" {
-			fmt.Fprintf(c.Out, "%s is not drained, but its status is %s; it accepts children once it rejoins\n", n.Name, n.Status)
+	drain := c.changeNode((*api.Client).StartDrain, "drain",
+		"Move children off a node and stop placing new ones on it", session.Decoded(func(n supervisor.NodeInfo) error {
+			fmt.Fprintf(c.Out, "%s is draining; to see progress: supnode nodes show %s\n", n.Name, n.Name)
+			c.warnOfVolumes(n)
 			return nil
-		}
-		fmt.Fprintf(c.Out, "%s is %s and accepts children again; to move children back: supnode nodes rebalance\n", n.Name, n.Status)
-		return nil
-	}))
+		}))
+	c.waitsForDrain(drain)
+	undrain := c.changeNode((*api.Client).Undrain, "undrain", "Allow children on a drained node again",
+		session.Decoded(func(n supervisor.NodeInfo) error {
+			if n.Status != "up" {
+				fmt.Fprintf(c.Out, "%s is not drained, but its status is %s; it accepts children once it rejoins\n", n.Name, n.Status)
+				return nil
+			}
+			fmt.Fprintf(c.Out, "%s is %s and accepts children again; to move children back: supnode nodes rebalance\n", n.Name, n.Status)
+			return nil
+		}))
 	var revoke, yes bool
 	remove := &cobra.Command{
 		Use: "rm NODE", Short: "Delete the record of an agent that is down or has left", Args: session.Takes("NODE"),
@@ -91,7 +95,9 @@ func (c *command) nodes() *cobra.Command {
 			if yes {
 				query.Set("with_volumes", "true")
 			}
-			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodDelete, Path: []string{"v1", "nodes", args[0]}, Query: query},
+			return c.Show(cmd.Context(), httpclient.Request{
+				Method: http.MethodDelete, Path: []string{"v1", "nodes", args[0]}, Query: query,
+			},
 				c.LinePrinter("%s removed%s", args[0], describe.When(revoke, " and its certificate revoked")))
 		},
 	}
@@ -99,7 +105,8 @@ func (c *command) nodes() *cobra.Command {
 	remove.Flags().BoolVar(&yes, "yes", false, "confirm the removal of a node that has the only current copy of a volume")
 	rebalance, release, restart := c.rebalance(), c.releaseNode(), c.restartNodes()
 	c.AddClientFlags(list, show, restart, drain, undrain, release, remove, rebalance)
-	return session.Group("nodes", "Manage nodes", c.adopt(), c.upgradeNodes(), list, show, restart, drain, undrain, release, remove, rebalance)
+	return session.Group("nodes", "Manage nodes", c.adopt(), c.upgradeNodes(),
+		list, show, restart, drain, undrain, release, remove, rebalance)
 }
 
 // changeNode returns a command that calls method for one node.
@@ -130,7 +137,9 @@ func (c *command) rebalance() *cobra.Command {
 			if cmd.Flags().Changed("max") {
 				query.Set("max", fmt.Sprint(limit))
 			}
-			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "rebalance"}, Query: query}, session.Decoded(func(l struct{ Moves []supervisor.Move }) error {
+			return c.Show(cmd.Context(), httpclient.Request{
+				Method: http.MethodPost, Path: []string{"v1", "rebalance"}, Query: query,
+			}, session.Decoded(func(l struct{ Moves []supervisor.Move }) error {
 				if len(l.Moves) == 0 {
 					fmt.Fprintln(c.Out, "already balanced; nothing to move")
 					return nil

@@ -17,7 +17,8 @@ func (c *command) notify() *cobra.Command {
 	path := []string{"v1", "notify"}
 	put := func(cmd *cobra.Command, to node.NotifyTargets) error {
 		body, _ := json.Marshal(to) // strings always encode
-		return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodPut, Path: path, Body: body}, session.Decoded(c.printNotifyTargets))
+		return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodPut, Path: path, Body: body},
+			session.Decoded(c.printNotifyTargets))
 	}
 	var to node.NotifyTargets
 	set := &cobra.Command{

@@ -24,9 +24,10 @@ func (c *command) raft() *cobra.Command {
 	peers := &cobra.Command{
 		Use: "peers", Short: "List the servers as seen by the queried node", Args: session.Takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "status"}}, session.Decoded(func(s node.Status) error {
-				return c.printPeers(cmd, s)
-			}))
+			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "status"}},
+				session.Decoded(func(s node.Status) error {
+					return c.printPeers(cmd, s)
+				}))
 		},
 	}
 	transfer := &cobra.Command{
@@ -37,14 +38,17 @@ func (c *command) raft() *cobra.Command {
 			if len(args) == 1 {
 				query.Set("to", args[0])
 			}
-			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "raft", "transfer-leadership"}, Query: query}, session.Decoded(func(now struct{ Leader string }) error {
+			return c.Show(cmd.Context(), httpclient.Request{
+				Method: http.MethodPost, Path: []string{"v1", "raft", "transfer-leadership"}, Query: query,
+			}, session.Decoded(func(now struct{ Leader string }) error {
 				_, err := fmt.Fprintf(c.Out, "%s is the leader\n", now.Leader)
 				return err
 			}))
 		},
 	}
 	c.AddClientFlags(peers, transfer)
-	return session.Group("raft", "Inspect Raft, transfer leadership and recover from quorum loss", peers, c.raftLast(), c.raftLog(), c.raftRecover(), transfer)
+	return session.Group("raft", "Inspect Raft, transfer leadership and recover from quorum loss",
+		peers, c.raftLast(), c.raftLog(), c.raftRecover(), transfer)
 }
 
 // printPeers prints one node's view. Node statuses are optional, as there may be no quorum.

@@ -69,11 +69,13 @@ func (c *command) raftRecover() *cobra.Command {
 				fmt.Fprintf(c.Out, "  %s\n", loss)
 			}
 			if r.Tokens != nil {
-				fmt.Fprintf(c.Out, "The cluster keeps the API tokens %q.\nWarning: later revocations are lost. Revoke those tokens again.\n", r.Tokens)
+				fmt.Fprintf(c.Out,
+					"The cluster keeps the API tokens %q.\nWarning: later revocations are lost. Revoke those tokens again.\n", r.Tokens)
 			}
 			if o.From != "" && !cmd.Flags().Changed("above-token") {
-				fmt.Fprint(c.Out, "Warning: if this cluster was already recovered since the snapshot, fencing tokens (SUPNODE_INCARNATION)\n"+
-					"may repeat. To prevent that, pass --above-token with the highest token your systems have seen.\n")
+				fmt.Fprint(c.Out,
+					"Warning: if this cluster was already recovered since the snapshot, fencing tokens (SUPNODE_INCARNATION)\n"+
+						"may repeat. To prevent that, pass --above-token with the highest token your systems have seen.\n")
 			}
 			if !yes && !c.confirm() {
 				return fmt.Errorf("nothing was changed")
@@ -84,14 +86,17 @@ func (c *command) raftRecover() *cobra.Command {
 			}
 			fmt.Fprintf(c.Out, "%s is the only server of the new cluster %s. Start it with its existing config file.\n", r.Node, r.Cluster)
 			if missing := r.MissingBundles(); len(missing) > 0 {
-				fmt.Fprintf(c.Out, "These bundles are missing. Copy them from another server before you empty its data_dir, or upload them again:\n  %s\n",
+				fmt.Fprintf(c.Out,
+					"These bundles are missing. Copy them from another server before you empty its data_dir, or upload them again:\n  %s\n",
 					strings.Join(missing, "\n  "))
 			}
 			if kept != "" {
 				fmt.Fprintf(c.Out, "The previous log was moved to %s; delete it once the cluster is healthy.\n", kept)
 			}
 			if len(r.Lost) > 0 {
-				fmt.Fprintf(c.Out, "Then, for each of %s: start it with an empty data_dir, and run `supnode servers replace NAME`.\n", nodeList(r.Lost))
+				fmt.Fprintf(c.Out,
+					"Then, for each of %s: start it with an empty data_dir, and run `supnode servers replace NAME`.\n",
+					nodeList(r.Lost))
 			}
 			return nil
 		},

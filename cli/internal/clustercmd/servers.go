@@ -18,9 +18,10 @@ func (c *command) servers() *cobra.Command {
 	list := &cobra.Command{
 		Use: "list", Short: "List servers and their health", Args: session.Takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "servers"}}, session.Decoded(func(l struct{ Servers []supervisor.ServerInfo }) error {
-				return session.Table(c.Out, serverRows(l.Servers))
-			}))
+			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "servers"}},
+				session.Decoded(func(l struct{ Servers []supervisor.ServerInfo }) error {
+					return session.Table(c.Out, serverRows(l.Servers))
+				}))
 		},
 	}
 	add := &cobra.Command{
@@ -32,7 +33,9 @@ func (c *command) servers() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return c.joins(cmd, httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "servers"}, Body: body}, "%s is a server\n")
+			return c.joins(cmd, httpclient.Request{
+				Method: http.MethodPost, Path: []string{"v1", "servers"}, Body: body,
+			}, "%s is a server\n")
 		},
 	}
 	replace := &cobra.Command{
@@ -40,7 +43,9 @@ func (c *command) servers() *cobra.Command {
 		Long: "Replace a server that was reinstalled or lost its data_dir. Start it with an empty data_dir\n" +
 			"first. It joins with a new Raft identity, and the previous identity is removed.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.joins(cmd, httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "servers", args[0], "replace"}}, "server %s replaced\n")
+			return c.joins(cmd, httpclient.Request{
+				Method: http.MethodPost, Path: []string{"v1", "servers", args[0], "replace"},
+			}, "server %s replaced\n")
 		},
 	}
 	remove := &cobra.Command{
@@ -68,7 +73,8 @@ func (c *command) joins(cmd *cobra.Command, r httpclient.Request, done string) e
 		return err
 	})
 	if err == nil && is.Role == "joining" {
-		err = fmt.Errorf("%s is not a voter yet: %s; the promotion continues in the background, see `supnode servers list`", is.Name, cmp.Or(is.Why, "replicating the log"))
+		err = fmt.Errorf("%s is not a voter yet: %s; the promotion continues in the background, see `supnode servers list`",
+			is.Name, cmp.Or(is.Why, "replicating the log"))
 	}
 	return err
 }
@@ -77,7 +83,9 @@ func (c *command) joins(cmd *cobra.Command, r httpclient.Request, done string) e
 func serverRows(all []supervisor.ServerInfo) [][]string {
 	rows := [][]string{{"NAME", "ADDR", "ROLE", "STATUS", "SINCE", "BEHIND", "VERSION", "WHY"}}
 	for _, s := range all {
-		rows = append(rows, []string{string(s.Name), s.Addr, s.Role, upOrNot(s), describe.Time(s.Since), fmt.Sprint(s.Behind), s.Version, s.Why})
+		rows = append(rows, []string{
+			string(s.Name), s.Addr, s.Role, upOrNot(s), describe.Time(s.Since), fmt.Sprint(s.Behind), s.Version, s.Why,
+		})
 	}
 	return rows
 }

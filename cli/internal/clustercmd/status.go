@@ -24,7 +24,8 @@ import (
 
 func (c *command) status() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "status [SUP]", Short: "Show the health of the cluster and its workloads, or of one supervisor", Args: session.TakesOptional("SUP"),
+		Use: "status [SUP]", Short: "Show the health of the cluster and its workloads, or of one supervisor",
+		Args: session.TakesOptional("SUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				c.app = supervisor.Name(args[0])

@@ -60,13 +60,17 @@ func (s *service) build() *Build {
 
 func (s *service) describeBuild() *Build {
 	c := s.config.Build
-	b := &Build{Name: "localhost/" + imageWord(s.Result.Name) + "-" + imageWord(s.Name), Platform: s.config.Platform, Inline: c.DockerfileInline}
+	b := &Build{
+		Name:     "localhost/" + imageWord(s.Result.Name) + "-" + imageWord(s.Name),
+		Platform: s.config.Platform, Inline: c.DockerfileInline,
+	}
 	for slices.ContainsFunc(s.Builds, func(other *Build) bool { return other.Name == b.Name }) {
 		b.Name += "0"
 	}
 	for _, context := range c.AdditionalContexts {
 		if strings.HasPrefix(context, types.ServicePrefix) {
-			s.refuse(s.place("build", "additional_contexts"), "a build cannot use another service's image; use a stage of the same Dockerfile")
+			s.refuse(s.place("build", "additional_contexts"),
+				"a build cannot use another service's image; use a stage of the same Dockerfile")
 		}
 	}
 	for _, ref := range c.Secrets {

@@ -91,7 +91,10 @@ func (p *Project) Convert(known Known) (*Result, error) {
 }
 
 func (p *Project) convert(known Known, unfit map[string]error) (*Result, error) {
-	c := &converter{Project: p, known: known, unfit: unfit, byName: map[string]*service{}, origins: map[string]string{}, warned: map[string]bool{}}
+	c := &converter{
+		Project: p, known: known, unfit: unfit, byName: map[string]*service{},
+		origins: map[string]string{}, warned: map[string]bool{},
+	}
 	c.Result = Result{Name: p.config.Name, Variables: p.config.Environment,
 		Secrets: map[string]sup.SecretValue{}, Checks: map[sup.ChildID]Check{}, sources: p.sources}
 	if current, chosen := withoutAccept(p.model[extension])["compose"].(bool); chosen {
@@ -114,7 +117,8 @@ func (p *Project) convert(known Known, unfit map[string]error) (*Result, error) 
 		children = append(children, c.convertInactive()...)
 	}
 	if slices.Sort(c.exposed); len(c.exposed) > 0 {
-		c.Warnings = append(c.Warnings, "every viewer can read the values of these variables in the manifest: "+strings.Join(c.exposed, ", "))
+		c.Warnings = append(c.Warnings,
+			"every viewer can read the values of these variables in the manifest: "+strings.Join(c.exposed, ", "))
 	}
 	manifest := object{{"name", c.Name}, {"selector", "spread"}, {"restart_intensity", object{{"exceeded", sup.ExceededWait}}}}
 	manifest.set("compose", !c.known.Legacy)
@@ -197,9 +201,13 @@ func (c *converter) checkExtension(value any, path []string, reserved ...string)
 
 // warnOfOverride names a file that docker compose would have read by itself.
 func (c *converter) warnOfOverride() {
-	for _, suffix := range []string{"compose.override.yaml", "compose.override.yml", "docker-compose.override.yaml", "docker-compose.override.yml"} {
+	for _, suffix := range []string{
+		"compose.override.yaml", "compose.override.yml", "docker-compose.override.yaml", "docker-compose.override.yml",
+	} {
 		file := filepath.Join(c.dir, suffix)
-		if _, err := os.Stat(file); err == nil && !slices.ContainsFunc(c.docs, func(doc entry) bool { return filepath.Clean(doc.File) == file }) {
+		if _, err := os.Stat(file); err == nil && !slices.ContainsFunc(c.docs, func(doc entry) bool {
+			return filepath.Clean(doc.File) == file
+		}) {
 			c.Warnings = append(c.Warnings, file+" is not read; to use it, name it after this file")
 		}
 	}

@@ -63,7 +63,9 @@ func (s *service) convertCredentials() {
 	var names object
 	for _, name := range sortedKeys(s.credentials) {
 		names.put(name, s.secret(s.place(), name, name, s.credentials.Stored(name)))
-		s.advise(s.firstUses[name], "%s is stored as a secret, but it is in a command line of %s, so the host's process list shows it, as under Docker", name, s.Name)
+		s.advise(s.firstUses[name],
+			"%s is stored as a secret, but it is in a command line of %s, so the host's process list shows it, as under Docker",
+			name, s.Name)
 	}
 	s.child.set("arg_secrets", names)
 }

@@ -72,7 +72,8 @@ func (s *service) convertDependencies() {
 	switch waiter := s.awaitedAs(types.ServiceConditionHealthy); {
 	case waiter != nil && !s.inactive && !s.awaitsHealth() && s.extra["ready"] == nil:
 		waiter.blame(cause.NeverHealthy, s.Name)
-		s.refuse(waiter.place("depends_on", s.Name), "%s cannot become healthy: its health check is disabled, or it runs to completion", s.Name)
+		s.refuse(waiter.place("depends_on", s.Name),
+			"%s cannot become healthy: its health check is disabled, or it runs to completion", s.Name)
 	case s.mustComplete():
 		s.child.put("ready", object{{"exit", true}})
 	case s.awaitsHealth():

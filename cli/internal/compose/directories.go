@@ -78,7 +78,8 @@ func (s *service) mountRelative(at entry, v types.ServiceVolumeConfig) {
 	for _, outer := range sortedKeys(writable) {
 		if _, inside := localdir.Within(outer, source); inside && (err != nil || info.IsDir()) && !s.isSource(outer) {
 			s.blame(cause.Mount, v.Target)
-			s.refuse(at, "%s is inside %s, which %s writes to, but each would become a volume of its own; mount only one of them, or add :ro%s",
+			s.refuse(at,
+				"%s is inside %s, which %s writes to, but each would become a volume of its own; mount only one of them, or add :ro%s",
 				v.Source, localdir.AsWritten(outer), writable[outer], s.whyUnfit(outer))
 			return
 		}
@@ -122,9 +123,12 @@ func (s *service) mountData(at entry, v types.ServiceVolumeConfig) {
 		s.advise(at, "local changes to %s are not deployed, because a service can write to it and it is the volume %s; "+
 			"add :ro to deploy them, or use a named volume", v.Source, name)
 		s.expect(at, name, "%s has files, but would become the new, empty volume %s; add :ro to upload them, or copy them with "+
-			"`tar -cC %s . | supnode volumes import %s/%[2]s NODE`%[5]s", v.Source, name, s.local(source), s.Result.Name, s.whyUnfit(source))
+			"`tar -cC %s . | supnode volumes import %s/%[2]s NODE`%[5]s",
+			v.Source, name, s.local(source), s.Result.Name, s.whyUnfit(source))
 	} else if entries, _ := os.ReadDir(s.local(source)); len(entries) > 0 {
-		s.Notes = append(s.Notes, fmt.Sprintf("%s has only placeholders, so %s gets the volume %s without them; add :ro to upload them", v.Source, s.Name, name))
+		s.Notes = append(s.Notes,
+			fmt.Sprintf("%s has only placeholders, so %s gets the volume %s without them; add :ro to upload them",
+				v.Source, s.Name, name))
 	}
 	s.mountVolume(at, name, "the directory "+source, v.Target, v.ReadOnly)
 }

@@ -139,7 +139,8 @@ func (c *converter) privateFile(at entry, source, mode string, value []byte) obj
 func (s *service) localFile(at entry, source string, info fs.FileInfo, mode string) object {
 	private := localdir.IsPrivate(info) && (mode == "" || !s.known.Legacy)
 	if mode == "" && private && s.config.User == "" {
-		s.Notes = append(s.Notes, fmt.Sprintf("%s keeps its mode %04o, so only the user as whom %s starts can read it", source, info.Mode().Perm(), s.Name))
+		s.Notes = append(s.Notes, fmt.Sprintf("%s keeps its mode %04o, so only the user as whom %s starts can read it",
+			source, info.Mode().Perm(), s.Name))
 	}
 	mode = cmp.Or(mode, fmt.Sprintf("%04o", info.Mode().Perm()))
 	if _, err := bundle.OpenAs(s.local(source), "file"); err != nil || private {

@@ -56,13 +56,15 @@ func (s *service) mountHostPath(at entry, v types.ServiceVolumeConfig) {
 		v.ReadOnly = true
 	case s.namesNode(), s.accepts(hostPathsVolume):
 	case s.staysWithHostPath(v):
-		s.Notes = append(s.Notes, s.Name+" stays on the node where it first finds "+source+"; to choose it, set x-supnode: {selector: {node: NODE}}")
+		s.Notes = append(s.Notes, s.Name+" stays on the node where it first finds "+source+
+			"; to choose it, set x-supnode: {selector: {node: NODE}}")
 	case !v.ReadOnly && !s.isPinned():
 		if s.isReplicated() { // one copy can keep the path and its data
 			s.blame(cause.Replicas, "")
 		}
-		s.refuse(at, "%s can run on several nodes and writes to %s, which differs between them; pin it with x-supnode: {selector: {node: NODE}}, "+
-			"or add %s to x-supnode.accept if it is shared storage", s.Name, source, hostPathsVolume)
+		s.refuse(at,
+			"%s can run on several nodes and writes to %s, which differs between them; pin it with x-supnode: {selector: {node: NODE}}, "+
+				"or add %s to x-supnode.accept if it is shared storage", s.Name, source, hostPathsVolume)
 	default:
 		report := s.warn
 		if v.ReadOnly {

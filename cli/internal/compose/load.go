@@ -75,7 +75,11 @@ func Detect(text []byte) bool {
 // Load reads, interpolates and merges the files of a project.
 func Load(ctx context.Context, o Options) (*Project, error) {
 	defer silenceLibrary()()
-	p := &Project{dir: filepath.Dir(o.Files[0].Name), sources: &sources{uses: vars.Uses{}, opened: map[string][]entry{}, bases: map[string]string{}}}
+	p := &Project{
+		dir: filepath.Dir(o.Files[0].Name), sources: &sources{
+			uses: vars.Uses{}, opened: map[string][]entry{}, bases: map[string]string{},
+		},
+	}
 	p.git = localdir.Git{}
 	dir, err := filepath.Abs(p.dir)
 	if err != nil {

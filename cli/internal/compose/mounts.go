@@ -39,7 +39,9 @@ func (s *service) convertMounts() {
 		case v.Type == types.VolumeTypeVolume && v.Source != "":
 			s.mountNamed(at, v)
 		case v.Type == types.VolumeTypeVolume && !s.keepsAnonymous():
-			s.warn(at, "%s of %s is not kept when a container exits, because the service has replicas or runs to completion", v.Target, s.Name)
+			s.warn(at,
+				"%s of %s is not kept when a container exits, because the service has replicas or runs to completion",
+				v.Target, s.Name)
 		case v.Type == types.VolumeTypeVolume:
 			s.mountAnonymous(at, v.Target, v.ReadOnly)
 		case v.Type != types.VolumeTypeBind:
@@ -84,7 +86,9 @@ func (s *service) mountVolume(at entry, name, origin, target string, readOnly bo
 		s.refuse(at, "%.200q cannot be the name of a volume; use a named volume with up to 128 letters, digits, _ and -", name)
 	case s.isReplicated():
 		s.blame(cause.Replicas, "")
-		s.refuse(at, "%s has replicas, but %s is on one node; run one replica, or mount shared storage by its absolute path", s.Name, origin)
+		s.refuse(at,
+			"%s has replicas, but %s is on one node; run one replica, or mount shared storage by its absolute path",
+			s.Name, origin)
 	}
 	s.origins[name] = origin
 	s.mount(name, target, readOnly)
@@ -100,10 +104,13 @@ func (s *service) mountNamed(at entry, v types.ServiceVolumeConfig) {
 	name := strings.TrimPrefix(inDocker, s.Result.Name+"_")
 	if declared.Driver != "" && declared.Driver != "local" {
 		s.blame(cause.VolumeDriver, v.Source)
-		s.refuse(s.at("volumes", v.Source, "driver"), "the volume driver %.40q is not supported: %s", declared.Driver, keys.Rules["volumes.*.driver_opts"].Reason)
+		s.refuse(s.at("volumes", v.Source, "driver"), "the volume driver %.40q is not supported: %s",
+			declared.Driver, keys.Rules["volumes.*.driver_opts"].Reason)
 	}
 	if declared.External {
-		s.expect(s.at("volumes", v.Source, "external"), name, "the external volume %s does not exist; create it with `supnode volumes import %s/%[1]s NODE ARCHIVE`", name, s.Result.Name)
+		s.expect(s.at("volumes", v.Source, "external"), name,
+			"the external volume %s does not exist; create it with `supnode volumes import %s/%[1]s NODE ARCHIVE`",
+			name, s.Result.Name)
 	}
 	s.mountVolume(at, name, "the volume "+inDocker, v.Target, v.ReadOnly)
 }

@@ -36,7 +36,10 @@ func (c *converter) checkNetworks() {
 			}
 		}
 		for _, other := range c.services[:i] {
-			shared := slices.ContainsFunc(sortedKeys(s.config.Networks), func(name string) bool { _, has := other.config.Networks[name]; return has })
+			shared := slices.ContainsFunc(sortedKeys(s.config.Networks), func(name string) bool {
+				_, has := other.config.Networks[name]
+				return has
+			})
 			if !shared && !waived && !separated && s.config.NetworkMode+other.config.NetworkMode == "" {
 				separated = true
 				s.blame(cause.Separated, other.Name)
@@ -87,7 +90,8 @@ func (s *service) aliases() []string {
 			}
 		}
 		// Host names need not be unique, unlike aliases.
-		if other != s && slices.Contains([]string{other.Name, other.config.Hostname, other.config.ContainerName}, hostname) || hostname == "localhost" {
+		if other != s && slices.Contains([]string{other.Name, other.config.Hostname, other.config.ContainerName},
+			hostname) || hostname == "localhost" {
 			hostname = ""
 		}
 	}
@@ -148,7 +152,8 @@ func (s *service) completeRoute() {
 		ports = append(ports, port)
 	}
 	if slices.Sort(ports); len(slices.Compact(ports)) != 1 || ports[0] == 0 {
-		s.refuse(s.place(extension, "route"), "the route needs the container's port; write route: {hosts: [HOST], port: PORT}, or list one port in expose")
+		s.refuse(s.place(extension, "route"),
+			"the route needs the container's port; write route: {hosts: [HOST], port: PORT}, or list one port in expose")
 		return
 	}
 	route["port"] = ports[0]

@@ -37,7 +37,8 @@ type service struct {
 
 func (c *converter) newService(section string, config types.ServiceConfig) *service {
 	values, _ := c.model[section].(map[string]any)[config.Name].(map[string]any)
-	return &service{converter: c, config: config, Name: config.Name, section: section, values: values, extra: withoutAccept(values[extension]),
+	return &service{converter: c, config: config, Name: config.Name, section: section,
+		values: values, extra: withoutAccept(values[extension]),
 		credentials: argsecrets.Set{}, firstUses: map[string]entry{}}
 }
 
@@ -62,7 +63,9 @@ func (c *converter) collectServices() {
 			c.warn(c.at("jobs", name), "job %s is ignored: it has no schedule", name)
 			continue
 		}
-		add("jobs", types.ServiceConfig{Name: name, ContainerSpec: job.ContainerSpec, WorkloadSpec: job.WorkloadSpec}).schedule(job.Triggers.Schedule)
+		add("jobs", types.ServiceConfig{
+			Name: name, ContainerSpec: job.ContainerSpec, WorkloadSpec: job.WorkloadSpec,
+		}).schedule(job.Triggers.Schedule)
 	}
 	visited := map[*service]bool{}
 	var visit func(*service)

@@ -90,7 +90,9 @@ func (s *sourceDir) omissions() map[string]bool {
 		if name, inside := localdir.Within(source, dir); inside && !s.isSource(dir) {
 			omit[name] = true
 			if !points[name] {
-				s.advise(s.written, "%s does not see %s through %s, because it is a volume; mount it there too if it is needed", s.Name, localdir.AsWritten(dir), localdir.AsWritten(source))
+				s.advise(s.written,
+					"%s does not see %s through %s, because it is a volume; mount it there too if it is needed",
+					s.Name, localdir.AsWritten(dir), localdir.AsWritten(source))
 			}
 		}
 	}
@@ -125,7 +127,8 @@ func (s *sourceDir) secretsIn(dir string) (names []string) {
 	}
 	for _, file := range files {
 		info, err := os.Lstat(file)
-		if name, inside := localdir.Within(localdir.Absolute(dir), localdir.Absolute(file)); inside && err == nil && info.Mode().IsRegular() {
+		if name, inside := localdir.Within(localdir.Absolute(dir), localdir.Absolute(file)); inside &&
+			err == nil && info.Mode().IsRegular() {
 			names = append(names, name)
 		}
 	}

@@ -33,7 +33,8 @@ func (c *converter) checkUnset(scalars []entry) {
 			if why := u.Unset[name]; why != "" {
 				c.refuseOnce(e, "the variable %s is required: %s", name, why)
 			} else {
-				c.refuseOnce(e, "the variable %s is not set; set it in .env, even if empty, or write $$%[1]s if it is meant for the container", name)
+				c.refuseOnce(e,
+					"the variable %s is not set; set it in .env, even if empty, or write $$%[1]s if it is meant for the container", name)
 			}
 		}
 	}
@@ -65,7 +66,8 @@ func (s *service) expose(at entry, key, name, value string) {
 	case name == "PWD" && key == "volumes" && s.startsAtPWD(at):
 	case name == "PWD":
 		s.blame(cause.Unsupported, name)
-		s.refuse(at, `$PWD depends on where the command is run; write "." for the project's directory, or add PWD to x-supnode.accept to mean that`)
+		s.refuse(at,
+			`$PWD depends on where the command is run; write "." for the project's directory, or add PWD to x-supnode.accept to mean that`)
 	case key == "environment" || key == "env_file" || key == "build", key == "healthcheck" && !s.awaitsHealth():
 	case argsecrets.IsCredential(name, value):
 		if key == "healthcheck" && len(s.credentials) == 0 && !s.isReplicated() && s.awaitedAs(types.ServiceConditionHealthy) == nil {

@@ -35,8 +35,13 @@ type reloader struct {
 }
 
 // startReloader starts a reloader; end stops it. attached means that the node ends with its terminal.
-func startReloader(file string, cfg *config.Config, log hclog.Logger, leave chan<- os.Signal, manager *service, attached bool) (r *reloader, end func()) {
-	r = &reloader{file: file, log: log, manager: manager, tokens: admin.NewTokens(cfg.Admin.Tokens), hangups: make(chan os.Signal, 1), leave: leave}
+func startReloader(
+	file string, cfg *config.Config, log hclog.Logger, leave chan<- os.Signal, manager *service, attached bool,
+) (r *reloader, end func()) {
+	r = &reloader{
+		file: file, log: log, manager: manager, tokens: admin.NewTokens(cfg.Admin.Tokens),
+		hangups: make(chan os.Signal, 1), leave: leave,
+	}
 	signal.Notify(r.hangups, syscall.SIGHUP)
 	ctx, cancel := context.WithCancel(health.WithTasks(context.Background(), &r.failures))
 	var tasks sync.WaitGroup

@@ -157,7 +157,8 @@ func CheckTakeover(file string, cfg *config.Config, version string, in io.Reader
 	fixed := fixedSettings(cfg)
 	for _, name := range slices.Sorted(maps.Keys(t.Fixed)) {
 		if was := t.Fixed[name]; was != fixed[name] && was != "" { // exec.uploads and exec.volumes can be turned on
-			return fmt.Errorf("%s has changed from %q to %q; undo that, or restart the service, which restarts the commands", name, was, fixed[name])
+			return fmt.Errorf("%s has changed from %q to %q; undo that, or restart the service, which restarts the commands",
+				name, was, fixed[name])
 		}
 	}
 	if _, err := Check(file, cfg); err != nil {

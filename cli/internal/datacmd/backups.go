@@ -21,7 +21,8 @@ func (c *command) backups() *cobra.Command {
 	var envFile string
 	var takeOver bool
 	setup := &cobra.Command{
-		Use: "setup REPOSITORY --env-file FILE", Short: "Back up every volume and the cluster's state to a restic repository", Args: session.Takes("REPOSITORY"),
+		Use:   "setup REPOSITORY --env-file FILE",
+		Short: "Back up every volume and the cluster's state to a restic repository", Args: session.Takes("REPOSITORY"),
 		Long: "Check that the servers can open REPOSITORY with restic, and initialize it if it does not exist. From then\n" +
 			"on, every volume and the cluster's state are saved daily. Requires the admin role.",
 		Example: "  supnode backups setup s3:https://s3.example.com/shop --env-file backup.env",
@@ -41,13 +42,15 @@ func (c *command) backups() *cobra.Command {
 		Use: "run [SUP/NAME | state | prune]", Short: "Make a backup now, and wait for it", Args: cobra.MaximumNArgs(1),
 		Long: "Back up one volume or the cluster's state, or by default all of them. prune checks the repository\nand deletes the expired backups.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return session.Display(cmd.Context(), c.Session, session.With((*api.Client).RunBackup, append(args, "")[0]), session.Decoded(c.printBackupStatus))
+			return session.Display(cmd.Context(), c.Session,
+				session.With((*api.Client).RunBackup, append(args, "")[0]), session.Decoded(c.printBackupStatus))
 		},
 	}
 	history := &cobra.Command{
 		Use: "history [SUP/NAME | state]", Short: "List the backups in the repository, newest first", Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			err := session.DisplayList(cmd.Context(), c.Session, session.With((*api.Client).BackupHistory, append(args, "")[0]), "backups", c.printBackupHistory)
+			err := session.DisplayList(cmd.Context(), c.Session,
+				session.With((*api.Client).BackupHistory, append(args, "")[0]), "backups", c.printBackupHistory)
 			if err == nil {
 				status, _ := session.Fetch(cmd.Context(), c.Session, (*api.Client).Backups) // the list has been printed
 				c.printBackupWarnings(status.Warning)
@@ -146,7 +149,8 @@ func (c *command) printBackupStatus(status supervisor.BackupStatus) error {
 	for _, b := range status.Backups {
 		row := []string{b.Name, cmp.Or(string(b.Method), "-"), "-", "-", "-", "-", ""}
 		if b.Mismatch {
-			c.printBackupWarnings("the last archive of " + b.Name + " does not match the volume's layout, so a restore starts no child on it; " +
+			c.printBackupWarnings("the last archive of " + b.Name +
+				" does not match the volume's layout, so a restore starts no child on it; " +
 				"unless it is an SQL dump, correct the path of its policy")
 		}
 		if b.Method != supervisor.BackupOff && !b.Final {

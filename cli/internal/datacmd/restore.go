@@ -48,7 +48,8 @@ func (c *command) restore() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&q.All, "all", false, "restore every volume in the repository that has no usable copy")
-	cmd.Flags().StringVar(&q.At, "at", "", "the ID of a backup, or the newest one up to this `time`, such as 2026-01-31T12:00:00Z or 2h (ago)")
+	cmd.Flags().StringVar(&q.At, "at", "",
+		"the ID of a backup, or the newest one up to this `time`, such as 2026-01-31T12:00:00Z or 2h (ago)")
 	cmd.Flags().StringVar((*string)(&q.Node), "node", "", "the `node` that gets the new copy, if not the volume's own")
 	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation")
 	return cmd
@@ -67,7 +68,8 @@ func (c *command) restoreVolumes(ctx context.Context, q supervisor.RestoreReques
 	for _, v := range plan.Volumes {
 		b := v.Backup
 		names = append(names, b.Name)
-		say("%s: backup %s of %s (%s ago, %s) will be restored on %s.", b.Name, b.ID, formatBackupTime(b), time.Since(b.Time).Round(time.Second), describe.Size(b.Size), v.Node)
+		say("%s: backup %s of %s (%s ago, %s) will be restored on %s.",
+			b.Name, b.ID, formatBackupTime(b), time.Since(b.Time).Round(time.Second), describe.Size(b.Size), v.Node)
 	}
 	if len(plan.Children) > 0 {
 		say("%s will be stopped and started again.", strings.Join(plan.Children, ", "))
@@ -147,7 +149,8 @@ func (c *command) cancelRestore(ctx context.Context, plan string) error {
 		switch {
 		case ctx.Err() != nil:
 		case session.FailedWith(err, supervisor.CodeConflict):
-			fmt.Fprintln(c.Err, "It is too late to cancel the restore, because it is replacing the volumes. Waiting for the children to start.")
+			fmt.Fprintln(c.Err,
+				"It is too late to cancel the restore, because it is replacing the volumes. Waiting for the children to start.")
 			return nil
 		case err != nil:
 			return err

@@ -32,7 +32,8 @@ func (c *command) secrets() *cobra.Command {
 		Example: "  supnode secrets put shop-db\n  supnode secrets put shop-tls-key --restart < key.pem",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 1 { // do not repeat what is probably the value
-				return session.Usagef("expected only a name; the value is read from standard input, which keeps it out of the shell's history")
+				return session.Usagef(
+					"expected only a name; the value is read from standard input, which keeps it out of the shell's history")
 			}
 			return session.Takes("NAME")(cmd, args)
 		},
@@ -70,7 +71,8 @@ func (c *command) secrets() *cobra.Command {
 	remove := &cobra.Command{
 		Use: "rm NAME", Short: "Permanently delete a secret that is not in use", Args: session.Takes("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return session.Display(cmd.Context(), c.Session, session.Action((*api.Client).DeleteSecret, args[0]), c.LinePrinter("secret %s deleted", args[0]))
+			return session.Display(cmd.Context(), c.Session, session.Action((*api.Client).DeleteSecret, args[0]),
+				c.LinePrinter("secret %s deleted", args[0]))
 		},
 	}
 	rekey := &cobra.Command{
@@ -99,11 +101,15 @@ func (c *command) changeSecret(ctx context.Context, o rotation, verb string, op 
 	}
 	s := r.Value
 	if s.Version == 0 {
-		return fmt.Errorf("secret %s was %s, but its users could not be read and were not restarted; see supnode secrets list", s.Name, verb)
+		return fmt.Errorf(
+			"secret %s was %s, but its users could not be read and were not restarted; see supnode secrets list",
+			s.Name, verb)
 	}
 	c.WarnIfUnencrypted(s)
-	pending := describe.When(len(s.Users) > 0 && !o.restart, fmt.Sprintf("; it takes effect at the next start of %s", summarizeUsers(s.Users)))
-	if err := c.PrintAnswer(r.Pages[0], c.LinePrinter("secret %s %s (version %d)%s", s.Name, verb, s.Version, pending)); err != nil || !o.restart {
+	pending := describe.When(len(s.Users) > 0 && !o.restart, fmt.Sprintf("; it takes effect at the next start of %s",
+		summarizeUsers(s.Users)))
+	if err := c.PrintAnswer(r.Pages[0], c.LinePrinter("secret %s %s (version %d)%s",
+		s.Name, verb, s.Version, pending)); err != nil || !o.restart {
 		return err
 	}
 	for i, name := range s.Supervisors {
@@ -131,13 +137,15 @@ func (c *command) rekeySecrets(ctx context.Context) error {
 		if err == nil {
 			answers, key = append(answers, r.Pages[0].Body), cmp.Or(r.Value.Key, key)
 		} else if !session.FailedWith(err, supervisor.CodeSecretNotFound) {
-			return fmt.Errorf("%w\n%d of %d secrets are done; keep the old keys until this command succeeds", err, len(answers), len(secrets))
+			return fmt.Errorf("%w\n%d of %d secrets are done; keep the old keys until this command succeeds",
+				err, len(answers), len(secrets))
 		}
 	}
 	if c.JSON() {
 		return c.PrintJSONList("secrets", answers)
 	}
-	_, err = fmt.Fprintf(c.Out, "%s encrypted%s\n", textutil.Count(len(answers), "secret", "secrets"), describe.When(key != "", " with key "+key))
+	_, err = fmt.Fprintf(c.Out, "%s encrypted%s\n",
+		textutil.Count(len(answers), "secret", "secrets"), describe.When(key != "", " with key "+key))
 	return err
 }
 
@@ -158,7 +166,9 @@ func (c *command) printSecrets(secrets []supervisor.SecretInfo) error {
 		if s.PreviousKey != "" && s.PreviousKey != s.Key {
 			key += ", previous " + s.PreviousKey
 		}
-		rows = append(rows, []string{s.Name, strconv.FormatUint(s.Version, 10), s.UpdatedAt.Format(time.RFC3339), key, summarizeUsers(s.Users)})
+		rows = append(rows, []string{
+			s.Name, strconv.FormatUint(s.Version, 10), s.UpdatedAt.Format(time.RFC3339), key, summarizeUsers(s.Users),
+		})
 	}
 	return session.Table(c.Out, rows)
 }
@@ -184,7 +194,9 @@ func (c *command) failedUsers(ctx context.Context, secret supervisor.SecretInfo)
 			uses = slices.Contains(export.Manifest.SecretNames(), secret.Name)
 		}
 		if uses {
-			errs = append(errs, fmt.Errorf("%s uses secret %s but has stopped after too many restarts; to start it, run: supnode restart %[1]s", s.Name, secret.Name))
+			errs = append(errs,
+				fmt.Errorf("%s uses secret %s but has stopped after too many restarts; to start it, run: supnode restart %[1]s",
+					s.Name, secret.Name))
 		}
 	}
 	return errors.Join(errs...)

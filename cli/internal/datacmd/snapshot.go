@@ -111,7 +111,10 @@ func readBackup(r io.Reader) (b backup, err error) {
 	if err != nil {
 		return b, err
 	}
-	b = backup{Cluster: s.Cluster(), Time: s.Wall(), Version: s.Version(), Index: s.Index(), Size: supervisor.Size(math.MaxInt64 - counted.N), Servers: []supervisor.NodeName{}}
+	b = backup{
+		Cluster: s.Cluster(), Time: s.Wall(), Version: s.Version(), Index: s.Index(),
+		Size: supervisor.Size(math.MaxInt64 - counted.N), Servers: []supervisor.NodeName{},
+	}
 	for sv := range s.Supervisors() {
 		b.Supervisors++
 		b.Children += s.CountChildren(sv.Name)
@@ -138,8 +141,10 @@ func (c *command) printBackup(out io.Writer, b backup) error {
 		servers = append(servers, string(s))
 	}
 	return session.Pairs(out, [][2]string{
-		{"cluster", b.Cluster}, {"time", b.Time.Format(time.RFC3339)}, {"version", fmt.Sprint(b.Version)}, {"index", fmt.Sprint(b.Index)}, {"size", b.Size.String()},
-		{"supervisors", fmt.Sprint(b.Supervisors)}, {"children", fmt.Sprint(b.Children)}, {"servers", strings.Join(servers, ", ")}, {"agents", fmt.Sprint(b.Agents)},
+		{"cluster", b.Cluster}, {"time", b.Time.Format(time.RFC3339)}, {"version", fmt.Sprint(b.Version)},
+		{"index", fmt.Sprint(b.Index)}, {"size", b.Size.String()},
+		{"supervisors", fmt.Sprint(b.Supervisors)}, {"children", fmt.Sprint(b.Children)},
+		{"servers", strings.Join(servers, ", ")}, {"agents", fmt.Sprint(b.Agents)},
 		{"bundles", describe.When(len(b.listed) > 0, fmt.Sprintf("%d of %d included", b.Bundles, len(b.listed)))},
 	})
 }

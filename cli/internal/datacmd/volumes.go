@@ -37,8 +37,10 @@ func (c *command) volumes() *cobra.Command {
 		RunE:    onVolume(c.exportVolume),
 	}
 	load := &cobra.Command{
-		Use: "import SUP/NAME NODE [FILE]", Short: "Replace a volume with a tar archive", Args: session.TakesOptional("SUP/NAME", "NODE", "FILE"),
-		Long:    "Create a copy of a volume on NODE from the tar archive in FILE, or on standard input. The archive\nmay be compressed with gzip. It becomes the current copy, and the others are retired." + stopped,
+		Use: "import SUP/NAME NODE [FILE]", Short: "Replace a volume with a tar archive",
+		Args: session.TakesOptional("SUP/NAME", "NODE", "FILE"),
+		Long: "Create a copy of a volume on NODE from the tar archive in FILE, or on standard input. The archive\nmay be compressed with gzip. It becomes the current copy, and the others are retired." +
+			stopped,
 		Example: "  supnode volumes import shop/pgdata n2 pgdata.tar",
 		RunE:    onVolume(c.importVolume),
 	}
@@ -81,7 +83,9 @@ func onVolume(run func(context.Context, supervisor.Key, []string) error) func(*c
 		of, name, _ := strings.Cut(args[0], "/")
 		k := supervisor.Key{Supervisor: supervisor.Name(of), Child: supervisor.ChildID(name)}
 		if !k.Supervisor.Valid() || !k.Child.Valid() {
-			return session.Usagef("%q is not a volume; use SUP/NAME with a top-level supervisor, as `supnode volumes list` shows it", args[0])
+			return session.Usagef(
+				"%q is not a volume; use SUP/NAME with a top-level supervisor, as `supnode volumes list` shows it",
+				args[0])
 		}
 		return run(cmd.Context(), k, args[1:])
 	}
@@ -99,7 +103,10 @@ func (c *command) printVolumes(all []supervisor.VolumeInfo) error {
 		case v.InUse:
 			state = "in use"
 		}
-		current := []string{name, cmp.Or(v.Copy, "-"), cmp.Or(string(v.Node), "-"), state, strings.Join(v.Users, ", "), "", describe.WholeSeconds(v.LastUsed), v.Problem}
+		current := []string{
+			name, cmp.Or(v.Copy, "-"), cmp.Or(string(v.Node), "-"), state, strings.Join(v.Users, ", "),
+			"", describe.WholeSeconds(v.LastUsed), v.Problem,
+		}
 		rows = append(rows, current)
 		for _, held := range v.Copies {
 			size, used := "", describe.WholeSeconds(held.LastUsed)
@@ -181,12 +188,16 @@ func (c *command) removeVolume(ctx context.Context, k supervisor.Key, id string,
 		v = all[i]
 	}
 	id = cmp.Or(id, v.Copy)
-	active := slices.ContainsFunc(v.Copies, func(held supervisor.VolumeCopy) bool { return held.ID == id && held.State == supervisor.CopyActive })
+	active := slices.ContainsFunc(v.Copies, func(held supervisor.VolumeCopy) bool {
+		return held.ID == id && held.State == supervisor.CopyActive
+	})
 	switch {
 	case id == "":
 		return fmt.Errorf("volume %s has no current copy; see `supnode volumes list` for its other copies", k)
 	case !confirmed && (active || id == v.Copy):
-		return session.Usagef("copy %s may hold the current data of volume %s, and deleting it cannot be undone; add --yes to confirm", id, k)
+		return session.Usagef(
+			"copy %s may hold the current data of volume %s, and deleting it cannot be undone; add --yes to confirm",
+			id, k)
 	case !confirmed:
 		if err := c.checkNotReplaced(ctx, k, id); err != nil {
 			return err
@@ -200,7 +211,9 @@ func (c *command) removeVolume(ctx context.Context, k supervisor.Key, id string,
 	}
 	line := fmt.Sprintf("deleted copy %s of volume %s", id, k)
 	if remaining != "" {
-		line = fmt.Sprintf("unbound volume %s; its copy on %s could not be reached, so remove it when `supnode volumes list` shows it again", k, remaining)
+		line = fmt.Sprintf(
+			"unbound volume %s; its copy on %s could not be reached, so remove it when `supnode volumes list` shows it again",
+			k, remaining)
 	}
 	return c.PrintResult(struct {
 		Remaining supervisor.NodeName `json:"remaining,omitempty"`

@@ -124,10 +124,13 @@ func (c *command) apply() *cobra.Command {
 	addDataLossFlag(cmd, &allowDataLoss)
 	cmd.Flags().StringVar(&config, "config", "", "also apply the supervisors in this node config file")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
-	cmd.Flags().StringArrayVar(&images, "image", nil, "use this `REPOSITORY:TAG` for every child with an image from that repository; repeatable")
+	cmd.Flags().StringArrayVar(&images, "image", nil,
+		"use this `REPOSITORY:TAG` for every child with an image from that repository; repeatable")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the differences without applying them")
-	cmd.Flags().BoolVar(&keepImages, "keep-images", false, "keep the recorded digests of unchanged image tags instead of asking the registry")
-	cmd.Flags().BoolVar(&pull, "pull", false, "ask the registry for the current digests of all image tags, also of children with a volume and of Compose services")
+	cmd.Flags().BoolVar(&keepImages, "keep-images", false,
+		"keep the recorded digests of unchanged image tags instead of asking the registry")
+	cmd.Flags().BoolVar(&pull, "pull", false,
+		"ask the registry for the current digests of all image tags, also of children with a volume and of Compose services")
 	cmd.Flags().BoolVar(&build, "build", false, "build a Compose project's images again")
 	cmd.MarkFlagsMutuallyExclusive("pull", "keep-images")
 	c.addComposeFlags(cmd)
@@ -138,7 +141,8 @@ func (c *command) apply() *cobra.Command {
 }
 
 func addDataLossFlag(cmd *cobra.Command, allow *bool) {
-	cmd.Flags().BoolVar(allow, "allow-data-loss", false, "proceed even if a child would lose sight of its data, or share it with a second copy of its program")
+	cmd.Flags().BoolVar(allow, "allow-data-loss", false,
+		"proceed even if a child would lose sight of its data, or share it with a second copy of its program")
 }
 
 // manifestFiles requires at least one file, unless the flag --config is set.
@@ -222,7 +226,8 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 		deploys[i].Changes = files[i].Changes.list
 		c.warn(&files[i], told)
 		if !c.JSON() {
-			fmt.Fprintf(c.Out, "%s: applied %s%s\n", files[i].Supervisor, files[i].File, describe.When(len(files[i].Warnings) > 0, " with warnings"))
+			fmt.Fprintf(c.Out, "%s: applied %s%s\n",
+				files[i].Supervisor, files[i].File, describe.When(len(files[i].Warnings) > 0, " with warnings"))
 		}
 		rollout.PrintURLs(ctx, c.Session, files[i].Supervisor, files[i].manifest.body())
 	}
@@ -318,7 +323,8 @@ func (c *command) readAll(ctx context.Context, names []string, config string) ([
 		}
 		return nil, err
 	}
-	if o := c.compose; o.Name+strings.Join(slices.Concat(o.EnvFiles, o.Profiles), "") != "" && !slices.ContainsFunc(inputs, func(in *input) bool { return in.isCompose }) {
+	if o := c.compose; o.Name+strings.Join(slices.Concat(o.EnvFiles, o.Profiles), "") != "" &&
+		!slices.ContainsFunc(inputs, func(in *input) bool { return in.isCompose }) {
 		return nil, session.Usagef("--project-name, --env-file and --profile apply only to Compose files")
 	}
 	if config == "" {

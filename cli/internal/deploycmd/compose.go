@@ -54,7 +54,8 @@ func (c *command) convert() *cobra.Command {
 				return err
 			}
 			if len(files) > 1 || files[0].project == nil {
-				return session.Usagef("convert takes the files of one Compose project; to merge files that look like separate projects, pass --project-name")
+				return session.Usagef(
+					"convert takes the files of one Compose project; to merge files that look like separate projects, pass --project-name")
 			}
 			return c.printConverted(&files[0])
 		},
@@ -74,7 +75,8 @@ func (c *command) printConverted(f *applied) error {
 		f.Warnings = append(f.Warnings, fmt.Sprintf("%s stands for a bundle that apply makes of %s", b.Digest.Short(), b.Path))
 	}
 	if len(p.Secrets) > 0 {
-		f.Warnings = append(f.Warnings, "these names stand for secrets that apply generates: "+strings.Join(slices.Sorted(maps.Keys(p.Secrets)), ", "))
+		f.Warnings = append(f.Warnings, "these names stand for secrets that apply generates: "+
+			strings.Join(slices.Sorted(maps.Keys(p.Secrets)), ", "))
 	}
 	f.Warnings = append(f.Warnings, "the volumes and health checks that images declare are missing; apply adds them")
 	if c.warn(f, nil); c.JSON() {

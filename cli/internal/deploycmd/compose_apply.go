@@ -113,9 +113,11 @@ func (c *command) previewProject(ctx context.Context, cl *httpclient.Client, f *
 	case err != nil:
 		return err
 	case len(p.Unresolved) > 0 && !dryRun:
-		return fmt.Errorf("%s: no node has reported the volumes of image %s; nothing was changed, so try again", f.File, p.Unresolved[0].Short())
+		return fmt.Errorf("%s: no node has reported the volumes of image %s; nothing was changed, so try again",
+			f.File, p.Unresolved[0].Short())
 	case len(p.Unresolved) > 0:
-		p.Warnings = append(p.Warnings, "the volumes and health check of a new build are unknown until apply uploads it, and are missing from the changes")
+		p.Warnings = append(p.Warnings,
+			"the volumes and health check of a new build are unknown until apply uploads it, and are missing from the changes")
 	}
 	if len(p.Unresolved) > 0 || !bytes.Equal(before, f.manifest.body()) {
 		return c.askWithFallback(ctx, cl, f)
@@ -147,9 +149,15 @@ func (f *applied) nameVariables(ctx context.Context, cl *httpclient.Client) (err
 }
 
 // putSecret returns the generated secret that has a value.
-func (f *applied) putSecret(ctx context.Context, cl *httpclient.Client, query url.Values, value []byte) (info supervisor.SecretInfo, err error) {
-	ans, err := cl.Do(ctx, httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors", f.Supervisor, "secrets"}, Query: query, Body: value})
-	if problem, ok := errors.AsType[*httpclient.Problem](err); ok && (problem.Status == http.StatusNotFound || problem.Status == http.StatusMethodNotAllowed) {
+func (f *applied) putSecret(
+	ctx context.Context, cl *httpclient.Client, query url.Values, value []byte,
+) (info supervisor.SecretInfo, err error) {
+	ans, err := cl.Do(ctx, httpclient.Request{
+		Method: http.MethodPost, Path: []string{"v1", "supervisors", f.Supervisor, "secrets"},
+		Query: query, Body: value,
+	})
+	if problem, ok := errors.AsType[*httpclient.Problem](err); ok &&
+		(problem.Status == http.StatusNotFound || problem.Status == http.StatusMethodNotAllowed) {
 		err = errNoCompose
 	}
 	if err == nil {
@@ -278,7 +286,9 @@ func (c *command) watchHealth(ctx context.Context, f *applied) (_ context.Contex
 	wg.Go(func() {
 		since := map[string]time.Time{}
 		for poll.Sleep(ctx, time.Second) && ctx.Err() == nil {
-			children, _ := session.Fetch(ctx, c.Session, session.With((*api.Client).Children, supervisor.Name(f.Supervisor))) // the apply reports errors
+			// the apply reports errors
+			children, _ := session.Fetch(ctx, c.Session,
+				session.With((*api.Client).Children, supervisor.Name(f.Supervisor)))
 			for _, ch := range children {
 				check, awaited := f.project.Checks[cmp.Or(ch.ReplicaOf, ch.ID)]
 				switch start := fmt.Sprint(ch.ID, " ", ch.Incarnation); {
@@ -286,7 +296,8 @@ func (c *command) watchHealth(ctx context.Context, f *applied) (_ context.Contex
 				case since[start].IsZero():
 					since[start] = time.Now()
 				case time.Since(since[start]) > check.UnhealthyAfter:
-					failure, err := c.runCheck(ctx, session.ChildKey(f.Supervisor, string(ch.ID)), check, masks.ForProject(f.project.Result))
+					failure, err := c.runCheck(ctx, session.ChildKey(f.Supervisor, string(ch.ID)),
+						check, masks.ForProject(f.project.Result))
 					if err != nil && time.Since(since[start]) > check.UnhealthyAfter+launchAllowance {
 						failure = fmt.Sprintf("its health check cannot be shown (%s)", err)
 					}

@@ -53,7 +53,8 @@ func (c *command) resolveBuilds(ctx context.Context, f *applied) error {
 // recordedArchives returns the uploaded images in a supervisor's current manifest.
 func (c *command) recordedArchives(ctx context.Context, name supervisor.Name) (map[supervisor.ChildID]supervisor.Image, error) {
 	export, err := session.Fetch(ctx, c.Session, session.InspectManifest(name))
-	if err != nil && !session.FailedWith(err, supervisor.CodeSupervisorNotFound, supervisor.CodeNotRetained, supervisor.CodeSupervisorStopped) {
+	if err != nil && !session.FailedWith(err, supervisor.CodeSupervisorNotFound,
+		supervisor.CodeNotRetained, supervisor.CodeSupervisorStopped) {
 		return nil, err
 	}
 	archives := map[supervisor.ChildID]supervisor.Image{}
@@ -92,7 +93,9 @@ func (c *command) build(ctx context.Context, f *applied, b *compose.Build) (*bun
 		return nil
 	}
 	idFile, archive := filepath.Join(dir, "id"), filepath.Join(dir, filepath.Base(b.Name)+".tar")
-	if err := run(append([]string{"build", "--platform=" + cmp.Or(b.Platform, platform), "--tag=" + b.Name, "--iidfile=" + idFile}, b.Args...)...); err != nil {
+	if err := run(append([]string{
+		"build", "--platform=" + cmp.Or(b.Platform, platform), "--tag=" + b.Name, "--iidfile=" + idFile,
+	}, b.Args...)...); err != nil {
 		return nil, err
 	}
 	id, err := os.ReadFile(idFile)

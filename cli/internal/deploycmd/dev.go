@@ -69,7 +69,8 @@ func (c *command) createMissingSecrets(ctx context.Context, files []applied) err
 	}
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		if supervisor.WrongSecretName(name) != "" || slices.ContainsFunc(existing, func(s supervisor.SecretInfo) bool { return s.Name == name }) {
+		if supervisor.WrongSecretName(name) != "" ||
+			slices.ContainsFunc(existing, func(s supervisor.SecretInfo) bool { return s.Name == name }) {
 			continue
 		}
 		if _, err := cl.PutSecret(ctx, name, []byte(rand.Text())); err != nil {

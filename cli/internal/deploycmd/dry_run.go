@@ -47,7 +47,9 @@ func (c *command) printUploads(ctx context.Context, f *applied) error {
 	}
 	listed, err := session.Fetch(ctx, c.Session, (*api.Client).Bundles)
 	for _, s := range f.sources {
-		if !slices.ContainsFunc(listed, func(b supervisor.BundleInfo) bool { return b.Digest == s.Digest && len(b.Servers) > 0 }) && err == nil {
+		if !slices.ContainsFunc(listed, func(b supervisor.BundleInfo) bool {
+			return b.Digest == s.Digest && len(b.Servers) > 0
+		}) && err == nil {
 			if f.Uploads = append(f.Uploads, s.Path); !c.JSON() {
 				fmt.Fprintln(c.Out, "would upload", upload.Describe(s))
 			}

@@ -51,7 +51,8 @@ func (c *command) historyCommands() []*cobra.Command {
 	history := &cobra.Command{
 		Use: "history SUP", Short: "List the last ten successful manifests", Args: session.Takes("SUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return session.Display(cmd.Context(), c.Session, session.With((*api.Client).History, supervisor.Name(args[0])), session.Decoded(c.printRevisions))
+			return session.Display(cmd.Context(), c.Session,
+				session.With((*api.Client).History, supervisor.Name(args[0])), session.Decoded(c.printRevisions))
 		},
 	}
 	all := []*cobra.Command{resume, purge, history, c.supExport(), c.supRollback()}
@@ -135,7 +136,8 @@ func (c *command) supRollback() *cobra.Command {
 				return err
 			}
 			r := supRequest(http.MethodPost, args[0], "rollback")
-			r.Body, r.Query = fmt.Appendf(nil, `{"revision":%d}`, revision), switches(map[string]bool{"force": force, "allow_data_loss": allowDataLoss})
+			r.Body, r.Query = fmt.Appendf(nil, `{"revision":%d}`, revision),
+				switches(map[string]bool{"force": force, "allow_data_loss": allowDataLoss})
 			r.Query.Set("dry_run", fmt.Sprint(dryRun))
 			cl, err := c.HTTP()
 			if err != nil {
@@ -232,7 +234,9 @@ func (f *applied) addValues(planned []supervisor.Change) {
 
 // warnIfMixed warns that an export does not describe every replica.
 func (c *command) warnIfMixed(ctx context.Context, sup string) {
-	if s, err := session.Fetch(ctx, c.Session, session.With((*api.Client).Supervisor, supervisor.Name(sup))); err == nil && s.MixedVersions {
-		fmt.Fprintf(c.Err, "warning: an apply has changed only some children of %s; a set whose replicas differ is shown with its earlier spec\n", sup)
+	if s, err := session.Fetch(ctx, c.Session,
+		session.With((*api.Client).Supervisor, supervisor.Name(sup))); err == nil && s.MixedVersions {
+		fmt.Fprintf(c.Err,
+			"warning: an apply has changed only some children of %s; a set whose replicas differ is shown with its earlier spec\n", sup)
 	}
 }

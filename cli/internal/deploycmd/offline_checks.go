@@ -60,7 +60,10 @@ func conflictingPins(spec *supervisor.Spec) []string {
 		}
 		for _, other := range fsm.VolumeGroup(u, users) {
 			if other.Pin != "" && other.Pin != u.Pin {
-				return []string{fmt.Sprintf("no node suits %s and %s, which share volumes but are pinned to %s and %s", u.Key, other.Key, u.Pin, other.Pin)}
+				return []string{
+					fmt.Sprintf("no node suits %s and %s, which share volumes but are pinned to %s and %s",
+						u.Key, other.Key, u.Pin, other.Pin),
+				}
 			}
 		}
 	}
@@ -71,7 +74,9 @@ func conflictingPins(spec *supervisor.Spec) []string {
 func (f *applied) likelyRefusals(earlier []applied) (refusals []string) {
 	if p := f.project; p != nil {
 		for _, v := range p.Volumes {
-			refusals = append(refusals, fmt.Sprintf("apply will refuse this unless the cluster has the volume: line %d: %s", v.Missing.Line, v.Missing.Message))
+			refusals = append(refusals,
+				fmt.Sprintf("apply will refuse this unless the cluster has the volume: line %d: %s",
+					v.Missing.Line, v.Missing.Message))
 		}
 		for _, b := range p.Builds {
 			err := b.Check()
@@ -79,7 +84,8 @@ func (f *applied) likelyRefusals(earlier []applied) (refusals []string) {
 				_, err = builder()
 			}
 			if err != nil {
-				refusals = append(refusals, fmt.Sprintf("apply will refuse this unless the cluster has an image of %s: %s", b.Services[0], err))
+				refusals = append(refusals,
+					fmt.Sprintf("apply will refuse this unless the cluster has an image of %s: %s", b.Services[0], err))
 			}
 		}
 	}
@@ -88,7 +94,9 @@ func (f *applied) likelyRefusals(earlier []applied) (refusals []string) {
 	for _, other := range earlier {
 		for _, listener := range other.listeners() {
 			if slices.Contains(own, listener) {
-				refusals = append(refusals, fmt.Sprintf("apply will refuse this on the same cluster as %s, which also has %s", other.Supervisor, listener))
+				refusals = append(refusals,
+					fmt.Sprintf("apply will refuse this on the same cluster as %s, which also has %s",
+						other.Supervisor, listener))
 			}
 		}
 	}
@@ -113,8 +121,9 @@ func (f *applied) secondCopies() (refusals []string) {
 			}
 			use := fmt.Sprintf("%q", []any{m.Volume, a.Image, a.Command, a.Args, a.Dir, a.Bundle, a.Env, a.EnvSecret, c.Secrets})
 			if other, taken := first[use]; taken && other != k {
-				refusals = append(refusals, fmt.Sprintf("apply will refuse this unless it is deployed already: %s and %s would run the same program "+
-					"on volume %s; give each its own volume, or pass --allow-data-loss", other, k, m.Volume))
+				refusals = append(refusals,
+					fmt.Sprintf("apply will refuse this unless it is deployed already: %s and %s would run the same program "+
+						"on volume %s; give each its own volume, or pass --allow-data-loss", other, k, m.Volume))
 			}
 			first[use] = k
 		}

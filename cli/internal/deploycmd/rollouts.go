@@ -129,7 +129,8 @@ func (c *command) scale() *cobra.Command {
 			ans, err := deploy.Send(cmd.Context(), c.Session, r)
 			var list struct{ Changes []supervisor.Change }
 			if err == nil {
-				err = cmp.Or(ans.Into(&list), c.PrintWarnings(ans), c.PrintAnswer(ans, c.LinePrinter("%s/%s: scaled to %d", sup, set, count)))
+				err = cmp.Or(ans.Into(&list), c.PrintWarnings(ans),
+					c.PrintAnswer(ans, c.LinePrinter("%s/%s: scaled to %d", sup, set, count)))
 			}
 			if err != nil {
 				return err

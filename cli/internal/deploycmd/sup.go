@@ -33,9 +33,10 @@ func (c *command) sup() *cobra.Command {
 	show := &cobra.Command{
 		Use: "show SUP", Short: "Show a supervisor's status and settings", Args: session.Takes("SUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return session.Display(cmd.Context(), c.Session, session.With((*api.Client).Supervisor, supervisor.Name(args[0])), func(ans httpclient.Answer) error {
-				return c.describeSupervisor(ans, c.whyStopped(cmd.Context(), ans))
-			})
+			return session.Display(cmd.Context(), c.Session,
+				session.With((*api.Client).Supervisor, supervisor.Name(args[0])), func(ans httpclient.Answer) error {
+					return c.describeSupervisor(ans, c.whyStopped(cmd.Context(), ans))
+				})
 		},
 	}
 	var watch time.Duration
@@ -75,7 +76,8 @@ func (c *command) sup() *cobra.Command {
 			"Before \"cluster upgrade\" to version 3, stopping deletes all specs and checkpoints.\n\n" +
 			"\"stop PARENT/CHILD\" keeps a nested supervisor and its checkpoints; \"sup stop\" deletes both.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return session.Display(session.AtOnce(cmd.Context(), now), c.Session, stopSupervisor(c.Session, args[0], reason), c.printSupervisor)
+			return session.Display(session.AtOnce(cmd.Context(), now), c.Session,
+				stopSupervisor(c.Session, args[0], reason), c.printSupervisor)
 		},
 	}
 	session.AddNowFlag(stop, &now)
@@ -124,7 +126,8 @@ func (c *command) whyStopped(ctx context.Context, ans httpclient.Answer) string 
 	var failed []string
 	for _, ch := range lookup.EndedChildren(ctx, c.Session, string(s.Name)) {
 		if ch.LastExit != nil && ch.LastExit.Reason == supervisor.ExitError && len(failed) < maxFailed {
-			failed = append(failed, strings.TrimSpace(fmt.Sprintf("%s on %s: %s\n%s", ch.ID, ch.Node, ch.LastExit.Detail, ch.LastExit.Output)))
+			failed = append(failed, strings.TrimSpace(fmt.Sprintf("%s on %s: %s\n%s",
+				ch.ID, ch.Node, ch.LastExit.Detail, ch.LastExit.Output)))
 		}
 	}
 	return strings.Join(failed, "\n")
@@ -160,8 +163,10 @@ func (c *command) describeSupervisor(ans httpclient.Answer, failed string) error
 		{"children", children},
 		{"max children", describe.When(s.MaxChildren > 0, fmt.Sprint(s.MaxChildren))},
 		{"template", template},
-		{"restarts", fmt.Sprintf("%d (%d after node loss); %d in the current window (limit %d in %s%s)", s.TotalRestarts, s.NodeFailureRestarts,
-			s.RestartsInWindow, s.Intensity.MaxRestarts, s.Intensity.Within, describe.When(s.Intensity.Exceeded == supervisor.ExceededWait, ", then restarts are delayed"))},
+		{"restarts", fmt.Sprintf("%d (%d after node loss); %d in the current window (limit %d in %s%s)",
+			s.TotalRestarts, s.NodeFailureRestarts,
+			s.RestartsInWindow, s.Intensity.MaxRestarts, s.Intensity.Within,
+			describe.When(s.Intensity.Exceeded == supervisor.ExceededWait, ", then restarts are delayed"))},
 		{"stop order", string(s.StopOrder)},
 		{"rules", describe.When(s.Compose, "Compose project")},
 		{"backups", backupPolicies(s.Backups)},
@@ -177,7 +182,8 @@ func (c *command) describeSupervisor(ans httpclient.Answer, failed string) error
 func retainedKeys(removed []supervisor.RetainedKeys) string {
 	var lines []string
 	for _, r := range removed {
-		lines = append(lines, fmt.Sprintf("%s (%s): %s, %s", r.Supervisor, r.Behavior, textutil.Count(r.Keys, "key", "keys"), describe.Size(r.Bytes)))
+		lines = append(lines, fmt.Sprintf("%s (%s): %s, %s",
+			r.Supervisor, r.Behavior, textutil.Count(r.Keys, "key", "keys"), describe.Size(r.Bytes)))
 	}
 	return strings.Join(lines, "\n")
 }
@@ -190,7 +196,8 @@ func backupPolicies(policies map[supervisor.ChildID]supervisor.BackupPolicy) str
 		if len(p.Command) > 0 {
 			p.Method = cmp.Or(p.Method, supervisor.BackupCommand)
 		}
-		lines = append(lines, fmt.Sprintf("%s: %s", volume, cmp.Or(p.Method, supervisor.BackupPause))+describe.When(p.Every != 0, ", every "+p.Every.String())+
+		lines = append(lines, fmt.Sprintf("%s: %s", volume, cmp.Or(p.Method, supervisor.BackupPause))+
+			describe.When(p.Every != 0, ", every "+p.Every.String())+
 			describe.When(p.Keep != 0, ", keep "+p.Keep.String()))
 	}
 	return strings.Join(lines, "\n")

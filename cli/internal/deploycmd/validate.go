@@ -55,7 +55,9 @@ func (c *command) validateAll(files []applied, strict bool) error {
 	for i, f := range files {
 		body := f.manifest.body()
 		if len(body) > admin.MaxBody {
-			wrong = append(wrong, f.manifest.locate([]supervisor.FieldError{{Location: "body", Message: fmt.Sprintf("the manifest exceeds %d bytes as JSON", admin.MaxBody)}})...)
+			wrong = append(wrong, f.manifest.locate([]supervisor.FieldError{
+				{Location: "body", Message: fmt.Sprintf("the manifest exceeds %d bytes as JSON", admin.MaxBody)},
+			})...)
 			continue
 		}
 		spec, fields := admin.ParseManifest(body)
@@ -63,7 +65,8 @@ func (c *command) validateAll(files []applied, strict bool) error {
 			wrong = append(wrong, f.manifest.locate(fields)...)
 			continue
 		}
-		f.Warnings = slices.Concat(f.projectWarnings(), admin.ManifestWarnings(spec, time.Now()), f.certainRefusals(), f.likelyRefusals(files[:i]))
+		f.Warnings = slices.Concat(f.projectWarnings(), admin.ManifestWarnings(spec, time.Now()),
+			f.certainRefusals(), f.likelyRefusals(files[:i]))
 		c.warn(&f, nil)
 		failed = failed || strict && f.failsStrict()
 		valid = append(valid, validated{f.Supervisor, f.File, f.Warnings})

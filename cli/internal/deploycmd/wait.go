@@ -38,7 +38,8 @@ func (c *command) waitReady() *cobra.Command {
 			ctx, cancel := session.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
 			if top, _, nested := strings.Cut(args[0], "/"); nested { // its rollout may not have reached the subtree yet
-				if _, err := session.PollUntil(ctx, c.Session, 0, session.With((*api.Client).Supervisor, supervisor.Name(top)), rollout.Unfinished); err != nil {
+				if _, err := session.PollUntil(ctx, c.Session, 0,
+					session.With((*api.Client).Supervisor, supervisor.Name(top)), rollout.Unfinished); err != nil {
 					return err
 				}
 			}
@@ -65,24 +66,25 @@ func (c *command) waitReady() *cobra.Command {
 func (c *command) waitForSet(ctx context.Context, k supervisor.Key) error {
 	var members []supervisor.ChildInfo
 	var raw []json.RawMessage
-	_, err := session.PollUntil(ctx, c.Session, 0, session.With((*api.Client).Supervisor, k.Supervisor), func(s supervisor.Info) (string, error) {
-		s.Health = &supervisor.Health{} // other children do not matter
-		waiting, err := rollout.NotReady(s)
-		if waiting != "" && s.Status == supervisor.StatusRunning || err != nil {
-			return waiting, err
-		}
-		switch members, raw, err = lookup.Members(ctx, c.Session, k); {
-		case err != nil && httpclient.Passing(err):
-			return err.Error(), nil // the next poll handles the outage
-		case err != nil:
-			return "", err
-		case len(members) == 0 && s.Status == supervisor.StatusStarting: // large manifests are added in parts
-			return fmt.Sprintf("%s is starting", s.Name), nil
-		case len(members) == 0 && !lookup.HasEmptySet(s, k.Child):
-			return "", fmt.Errorf("there is no supervisor, replica set or child %q", k)
-		}
-		return rollout.MembersNotReady(k, members)
-	})
+	_, err := session.PollUntil(ctx, c.Session, 0, session.With((*api.Client).Supervisor, k.Supervisor),
+		func(s supervisor.Info) (string, error) {
+			s.Health = &supervisor.Health{} // other children do not matter
+			waiting, err := rollout.NotReady(s)
+			if waiting != "" && s.Status == supervisor.StatusRunning || err != nil {
+				return waiting, err
+			}
+			switch members, raw, err = lookup.Members(ctx, c.Session, k); {
+			case err != nil && httpclient.Passing(err):
+				return err.Error(), nil // the next poll handles the outage
+			case err != nil:
+				return "", err
+			case len(members) == 0 && s.Status == supervisor.StatusStarting: // large manifests are added in parts
+				return fmt.Sprintf("%s is starting", s.Name), nil
+			case len(members) == 0 && !lookup.HasEmptySet(s, k.Child):
+				return "", fmt.Errorf("there is no supervisor, replica set or child %q", k)
+			}
+			return rollout.MembersNotReady(k, members)
+		})
 	if err != nil {
 		return err
 	}

@@ -134,7 +134,8 @@ func route(r *supervisor.Route) string {
 	if r == nil {
 		return ""
 	}
-	return strings.Join(r.Hosts, ", ") + When(r.Path != "/", " at "+r.Path) + When(r.Port != 0, fmt.Sprintf(" to port %d", r.Port)) + ", tls " + r.TLS +
+	return strings.Join(r.Hosts, ", ") + When(r.Path != "/", " at "+r.Path) +
+		When(r.Port != 0, fmt.Sprintf(" to port %d", r.Port)) + ", tls " + r.TLS +
 		When(len(r.RedirectFrom) > 0, ", redirects from "+strings.Join(r.RedirectFrom, ", ")) + When(r.Sticky, ", sticky")
 }
 
@@ -184,7 +185,8 @@ func LastExit(ch supervisor.ChildInfo) string {
 func ChildTable(all []supervisor.ChildInfo) [][]string {
 	rows := [][]string{{"ID", "STATUS", "NODE", "INCARNATION", "RESTARTS", "RESTART", "LAST EXIT, OR WHY PENDING"}}
 	for _, ch := range all {
-		rows = append(rows, []string{string(ch.ID), string(ch.Status), string(ch.Node), token(ch), fmt.Sprint(ch.RestartCount - ch.PlannedRestarts),
+		rows = append(rows, []string{string(ch.ID), string(ch.Status), string(ch.Node),
+			token(ch), fmt.Sprint(ch.RestartCount - ch.PlannedRestarts),
 			string(ch.Restart), cmp.Or(waitLine(ch), malfunction(ch), exitLine(ch))})
 	}
 	return rows

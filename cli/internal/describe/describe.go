@@ -92,7 +92,8 @@ func PullStatus(i supervisor.ImageInfo) string {
 		parts = append(parts, "pulling on "+strings.Trim(fmt.Sprint(i.Pulling), "[]"))
 	}
 	if len(i.Failures) > 0 {
-		parts = append(parts, fmt.Sprintf("failed on %s; %s: %s", textutil.Count(len(i.Failures), "node", "nodes"), i.Failures[0].Node, i.Failures[0].Reason))
+		parts = append(parts, fmt.Sprintf("failed on %s; %s: %s",
+			textutil.Count(len(i.Failures), "node", "nodes"), i.Failures[0].Node, i.Failures[0].Reason))
 	}
 	return strings.Join(parts, "; ")
 }

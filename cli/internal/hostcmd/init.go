@@ -73,8 +73,10 @@ func (c *command) initCluster() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&o.dir, "dir", "cluster", "directory for the cluster's files")
 	cmd.Flags().StringVar(&o.context, "name", "", "name of the saved context (default: the name of the directory)")
-	cmd.Flags().BoolVar(&o.asServers, "server", false, "make the listed hosts servers; without --ssh, only give added hosts the secrets key")
-	cmd.Flags().BoolVar(&containers, "containers", false, "let added hosts run any image with Podman; their nodes run as root (default: as for the first hosts)")
+	cmd.Flags().BoolVar(&o.asServers, "server", false,
+		"make the listed hosts servers; without --ssh, only give added hosts the secrets key")
+	cmd.Flags().BoolVar(&containers, "containers", false,
+		"let added hosts run any image with Podman; their nodes run as root (default: as for the first hosts)")
 	cmd.Flags().BoolVar(&useSSH, "ssh", false, "install and start the nodes over SSH")
 	cmd.Flags().BoolVar(&o.yes, "yes", false, "change the address of a node that is up without asking")
 	o.ssh.AddFlags(cmd)
@@ -121,7 +123,9 @@ func (c *command) initFiles(o initOptions) error {
 
 // writePlan writes a plan and saves the connection, whose addresses updateURLs changes. It writes nothing if
 // the context cannot be saved under its name.
-func (c *command) writePlan(plan *provision.Plan, name string, updateURLs func([]string) []string) (context string, current bool, err error) {
+func (c *command) writePlan(
+	plan *provision.Plan, name string, updateURLs func([]string) []string,
+) (context string, current bool, err error) {
 	added := plan.NewNodes()
 	err = contexts.Update(func(f *contexts.File) (err error) {
 		if name, err = contextName(*f, plan, name); err != nil {

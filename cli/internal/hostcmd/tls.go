@@ -36,7 +36,8 @@ func (c *command) tls() *cobra.Command {
 				case !sup.NodeName(name).Valid():
 					return session.Usagef("%s", sup.NodeName(name).Wrong())
 				case name == rpc.CAName:
-					return session.Usagef("%s and %s are reserved for the CA and created automatically; list only nodes", rpc.CAFile, rpc.CAKeyFile)
+					return session.Usagef("%s and %s are reserved for the CA and created automatically; list only nodes",
+						rpc.CAFile, rpc.CAKeyFile)
 				}
 			}
 			if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -77,7 +78,8 @@ func (c *command) renew() *cobra.Command {
 		Use: "renew [" + rpc.CAName + "] NODE…", Short: "Renew node or CA certificates, keeping their names and keys",
 		Long: "Replace NODE.pem with a new certificate for the same names and the same key, signed with ca-key.pem. Copy it to the\n" +
 			"node, which reloads it without a restart.\n" +
-			"Certificates expire no later than the CA. List " + rpc.CAName + " first to renew the CA too, then copy ca.pem\nto every node. The old and new ca.pem are compatible.\n\n" +
+			"Certificates expire no later than the CA. List " + rpc.CAName +
+			" first to renew the CA too, then copy ca.pem\nto every node. The old and new ca.pem are compatible.\n\n" +
 			"For a cluster that init --ssh has set up, repeat that command to install the new files. It also renews the\n" +
 			"certificates that expire within 30 days.",
 		Example: "  supnode tls renew --dir certs n1 n2 n3\n  supnode tls renew --dir certs " + rpc.CAName + " n1 n2 n3",

@@ -99,7 +99,8 @@ func addLine(file, line string) (err error) {
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	if _, err := f.WriteString(line); err != nil {
-		return errors.Join(fmt.Errorf("write the tokens file: %w", err), f.Truncate(int64(len(before)))) // a full disk may cause a partial write
+		// a full disk may cause a partial write
+		return errors.Join(fmt.Errorf("write the tokens file: %w", err), f.Truncate(int64(len(before))))
 	}
 	if len(before) == 0 {
 		err = daemon.ShareWithService(file)

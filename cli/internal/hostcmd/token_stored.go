@@ -42,7 +42,8 @@ func (c *command) storedTokens() []*cobra.Command {
 				}
 				body["expires_in"] = lifetime.String()
 			}
-			return c.changeTokens(cmd.Context(), http.MethodPut, args[0], body, secret, map[string]any{"token": secret, "name": args[0], "role": role})
+			return c.changeTokens(cmd.Context(), http.MethodPut, args[0], body, secret,
+				map[string]any{"token": secret, "name": args[0], "role": role})
 		},
 	}
 	session.AddChoiceFlag(create, &role, "role", "", roleUsage, roles...)
@@ -50,7 +51,8 @@ func (c *command) storedTokens() []*cobra.Command {
 	list := &cobra.Command{
 		Use: "list", Short: "List tokens, without their secrets", Args: session.Takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "tokens"}}, session.Decoded(c.printTokens))
+			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "tokens"}},
+				session.Decoded(c.printTokens))
 		},
 	}
 	revoke := &cobra.Command{
@@ -70,7 +72,8 @@ func (c *command) storedTokens() []*cobra.Command {
 			for _, t := range list {
 				tokens = append(tokens, auth.Token{Name: t.Name, Role: t.Role, SHA256: hex.EncodeToString(t.Digest[:])})
 			}
-			return c.changeTokens(cmd.Context(), http.MethodPost, "import", map[string]any{"tokens": tokens}, fmt.Sprintf("tokens imported: %d", len(tokens)), map[string]any{})
+			return c.changeTokens(cmd.Context(), http.MethodPost, "import", map[string]any{"tokens": tokens},
+				fmt.Sprintf("tokens imported: %d", len(tokens)), map[string]any{})
 		},
 	}
 	all := []*cobra.Command{create, list, revoke, importFile}
@@ -84,7 +87,8 @@ func (c *command) revokeToken(ctx context.Context, name string) error {
 	admins := slices.DeleteFunc(before.Tokens, func(t supervisor.TokenInfo) bool { return t.Role != supervisor.RoleAdmin || hasExpired(t) })
 	err := c.changeTokens(ctx, http.MethodDelete, name, nil, fmt.Sprintf("token %s revoked", name), map[string]any{})
 	if err == nil && len(admins) == 1 && admins[0].Name == name {
-		fmt.Fprintln(c.Err, "supnode: warning: that was the last admin token; to get another, run `supnode token create NAME --role admin` as root on a server")
+		fmt.Fprintln(c.Err,
+			"supnode: warning: that was the last admin token; to get another, run `supnode token create NAME --role admin` as root on a server")
 	}
 	return err
 }
@@ -125,10 +129,12 @@ func (c *command) changeTokens(ctx context.Context, method, name string, body an
 		return err
 	}
 	if result.Imported {
-		fmt.Fprintln(c.Err, "The cluster now stores its tokens. admin.tokens_file no longer grants anything, and only servers accept tokens.")
+		fmt.Fprintln(c.Err,
+			"The cluster now stores its tokens. admin.tokens_file no longer grants anything, and only servers accept tokens.")
 	}
 	for _, server := range result.Behind {
-		fmt.Fprintf(c.Err, "supnode: warning: server %s has not confirmed the change; it uses the previous tokens until it reaches the leader\n", server)
+		fmt.Fprintf(c.Err,
+			"supnode: warning: server %s has not confirmed the change; it uses the previous tokens until it reaches the leader\n", server)
 	}
 	return c.PrintResult(fields, line)
 }

@@ -42,8 +42,9 @@ func Decide(s Situation) (*Decision, error) {
 		return nil, fmt.Errorf("the hosts already have a cluster with the CA in %s, but that directory lacks %s; "+
 			"restore it, or copy cluster.servers from a node's config file into it", d.dir, serversFile)
 	case len(d.logins) > 0:
-		return nil, fmt.Errorf("a cluster has run with the keys in %s, but that directory lacks %s; restore it, or pass another --dir for a "+
-			"new cluster. To start an empty cluster with the same keys, delete %s", d.dir, serversFile, strings.Join(d.logins, " "))
+		return nil,
+			fmt.Errorf("a cluster has run with the keys in %s, but that directory lacks %s; restore it, or pass another --dir for a "+
+				"new cluster. To start an empty cluster with the same keys, delete %s", d.dir, serversFile, strings.Join(d.logins, " "))
 	default:
 		d.servers, d.promotes = founders(d.listed()), d.AsServers
 	}
@@ -201,7 +202,8 @@ func (d *decider) followCluster() {
 		case m.Server:
 			d.promotes, d.missingServer = false, name
 			d.warn("the server %s is down, so no other host can become a server; if it is gone for good, add "+
-				"%[1]s=ADDR with a new host, or run `supnode servers rm %[1]s` and `supnode nodes rm %[1]s`, and then this command with --server", name)
+				"%[1]s=ADDR with a new host, or run `supnode servers rm %[1]s` and `supnode nodes rm %[1]s`, and then this command with --server",
+				name)
 		default:
 			d.warn("%s is down and remains a member; if it is gone for good, run `supnode nodes rm %[1]s`", name)
 		}
@@ -370,7 +372,9 @@ func (d *decider) change(h Inspected) (Change, error) {
 		c.Reload = edited || c.Promote // an interrupted run may have added the key
 	}
 	if c.InTurn && m.Server && d.missingServer != "" {
-		return c, fmt.Errorf("its restart could cost the quorum while the server %s is down; first start or replace that server", d.missingServer)
+		return c,
+			fmt.Errorf("its restart could cost the quorum while the server %s is down; first start or replace that server",
+				d.missingServer)
 	}
 	return c, nil
 }
@@ -546,7 +550,8 @@ func (d *decider) warnOfServerCount() {
 		}
 	}
 	if servers == 1 && hosts >= 3 {
-		d.warn("%s is the only server, so the cluster cannot survive its loss; run this command with --server and three hosts", d.servers[0].Name)
+		d.warn("%s is the only server, so the cluster cannot survive its loss; run this command with --server and three hosts",
+			d.servers[0].Name)
 	} else if servers%2 == 0 {
 		d.warn("%d servers survive no more failures than %d; add another with --server", servers, servers-1)
 	}

@@ -193,7 +193,8 @@ func conflict(a, b Host) error {
 	// Peers identify a node by the DNS names in its certificate.
 	for _, pair := range [][2]Host{{a, b}, {b, a}} {
 		if h, other := pair[0], string(pair[1].Name); h.Address == other || slices.Contains(h.Aliases, other) {
-			return fmt.Errorf("an address of %s is the name of the node %s, which it could then impersonate; rename that node", h.Name, other)
+			return fmt.Errorf("an address of %s is the name of the node %s, which it could then impersonate; rename that node",
+				h.Name, other)
 		}
 	}
 	return nil

@@ -111,8 +111,9 @@ func NewPlan(dir string, hosts []Host, asServers bool) (*Plan, error) {
 	for _, h := range hosts {
 		for _, o := range known {
 			if o.Name == h.Name && o.Address != "" && o.NodeAddr() != h.NodeAddr() {
-				return nil, fmt.Errorf("%s already has the address %s in %s; add --ssh to change it, or choose another --dir for a new cluster",
-					h.Name, o.NodeAddr(), dir)
+				return nil,
+					fmt.Errorf("%s already has the address %s in %s; add --ssh to change it, or choose another --dir for a new cluster",
+						h.Name, o.NodeAddr(), dir)
 			}
 		}
 		if exists(p.path(string(h.Name))) {
@@ -164,7 +165,9 @@ func (p *Plan) checkExisting(h Host) error {
 	files := p.readCopy(h.Name)
 	for _, alias := range h.Aliases {
 		if files.Certificate != nil && !slices.Contains(files.addresses(), alias) {
-			return fmt.Errorf("the certificate in %s is not valid for %s; to issue a new one, add --ssh or move that directory away", dir, alias)
+			return fmt.Errorf(
+				"the certificate in %s is not valid for %s; to issue a new one, add --ssh or move that directory away",
+				dir, alias)
 		}
 	}
 	return nil
@@ -254,7 +257,8 @@ func (p *Plan) writeShared(newToken func() string, tokenEntry func(string) strin
 	}
 	key := make([]byte, 32)
 	rand.Read(key)
-	if err := errors.Join(p.create(secretsFile, base64.StdEncoding.EncodeToString(key)+"\n"), p.create(TokenFile, newToken()+"\n")); err != nil {
+	if err := errors.Join(p.create(secretsFile, base64.StdEncoding.EncodeToString(key)+"\n"),
+		p.create(TokenFile, newToken()+"\n")); err != nil {
 		return err
 	}
 	token, err := p.Token()

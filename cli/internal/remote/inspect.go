@@ -102,7 +102,9 @@ func (t *Target) resolveAlias(ctx context.Context) (ips []string, err error) {
 
 // Inspect collects the facts about each host, and changes nothing. It takes one host at a time, because ssh
 // may ask about each host's key.
-func (o Options) Inspect(ctx context.Context, plan *provision.Plan, hosts []provision.Host) (targets []*Target, all []provision.Inspected, err error) {
+func (o Options) Inspect(
+	ctx context.Context, plan *provision.Plan, hosts []provision.Host,
+) (targets []*Target, all []provision.Inspected, err error) {
 	var names []string
 	var loginIPs [][]string
 	for _, h := range hosts {
@@ -117,7 +119,8 @@ func (o Options) Inspect(ctx context.Context, plan *provision.Plan, hosts []prov
 		targets, loginIPs = append(targets, t), append(loginIPs, ips)
 	}
 	for i, t := range targets {
-		found, err := t.logIn(ctx, fmt.Sprintf("inspect %s %d %d %s", provision.AdminSocket, t.Port, t.AdminPort(), strings.Join(names, " ")))
+		found, err := t.logIn(ctx, fmt.Sprintf("inspect %s %d %d %s",
+			provision.AdminSocket, t.Port, t.AdminPort(), strings.Join(names, " ")))
 		if err != nil {
 			return nil, nil, err
 		}

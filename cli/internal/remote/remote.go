@@ -39,7 +39,8 @@ type Options struct {
 
 // AddFlags adds the options to a command.
 func (o *Options) AddFlags(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&o.User, "ssh-user", "", "root, or a user with sudo and no password (default: the user that set up the host, User in the SSH config, or root)")
+	cmd.Flags().StringVar(&o.User, "ssh-user", "",
+		"root, or a user with sudo and no password (default: the user that set up the host, User in the SSH config, or root)")
 	cmd.Flags().StringArrayVar(&o.Binaries, "binary", nil, "`file` to install instead of this program; repeat it for each architecture")
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "inspect the hosts and print the plan, but change nothing")
 }
@@ -65,7 +66,9 @@ func (t *Target) login() string { return t.user + "@" + t.destination }
 func (t *Target) String() string { return fmt.Sprintf("%s (%s)", t.Name, t.login()) }
 
 // InspectUpgrade prints what Upgrade would do on each host, and changes nothing.
-func (o Options) InspectUpgrade(ctx context.Context, out io.Writer, plan *provision.Plan, hosts []provision.Host) (targets []*Target, err error) {
+func (o Options) InspectUpgrade(
+	ctx context.Context, out io.Writer, plan *provision.Plan, hosts []provision.Host,
+) (targets []*Target, err error) {
 	fmt.Fprintln(out, "Plan:")
 	for _, h := range hosts {
 		t := o.newTarget(plan, h)
@@ -103,8 +106,9 @@ func (o Options) binaryFor(h provision.Host, machine string) (string, error) {
 			return path, nil
 		}
 	}
-	return "", fmt.Errorf("%s needs a binary for linux/%s; run \"CGO_ENABLED=0 GOOS=linux GOARCH=%[2]s go build -o supnode-%[2]s ./cmd/supnode\" "+
-		"and add --binary supnode-%[2]s", h.Name, arch)
+	return "",
+		fmt.Errorf("%s needs a binary for linux/%s; run \"CGO_ENABLED=0 GOOS=linux GOARCH=%[2]s go build -o supnode-%[2]s ./cmd/supnode\" "+
+			"and add --binary supnode-%[2]s", h.Name, arch)
 }
 
 // Assign sets the change that Install, Configure and Start carry out. It fails if no binary suits the host.

@@ -129,8 +129,9 @@ func (d *Deploy) overdue(s supervisor.Info, w supervisor.Wait) error {
 // blockedBy returns the error of a request that stays queued behind an overdue start.
 func blockedBy(s supervisor.Info, start supervisor.SlowStart) error {
 	child := start.Supervisor.Sub(start.Child)
-	return session.WithStatus(fmt.Errorf("this request is queued behind the start of %s, which is still %s after %s; see `supnode logs %[1]s`. "+
-		"To learn the outcome, run `supnode wait %[4]s`; to interrupt the start, %s",
+	return session.WithStatus(fmt.Errorf(
+		"this request is queued behind the start of %s, which is still %s after %s; see `supnode logs %[1]s`. "+
+			"To learn the outcome, run `supnode wait %[4]s`; to interrupt the start, %s",
 		child, start.Reason, start.Elapsed, s.Name, health.EndStart(s, child)), session.ExitPending)
 }
 

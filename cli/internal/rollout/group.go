@@ -29,7 +29,9 @@ type group struct {
 }
 
 // observe takes the result of readChildren, and returns the sub-supervisors whose children must be watched too.
-func (g *group) observe(s supervisor.Info, children []supervisor.ChildInfo, now time.Time, watch time.Duration) (subtrees []supervisor.Name) {
+func (g *group) observe(
+	s supervisor.Info, children []supervisor.ChildInfo, now time.Time, watch time.Duration,
+) (subtrees []supervisor.Name) {
 	g.lastLook, g.undecided = now, nil
 	// The trial of a subtree judges its stop. The children of a template come from the app, not from the request.
 	if g.isSubtree && (hasGivenUp(s) || s.Strategy == supervisor.SimpleOneForOne) {
@@ -110,7 +112,8 @@ func (g *group) unfinished() error {
 	if isBetweenRuns(ch) {
 		return fmt.Errorf("%s is still starting; to learn the outcome, run `supnode wait %s`", g.sup.Sub(ch.ID), g.sup)
 	}
-	return fmt.Errorf("%s has yet to run for %s; to learn the outcome, run `supnode show %[1]s`", g.sup.Sub(ch.ID), g.trials[ch.ID].required)
+	return fmt.Errorf("%s has yet to run for %s; to learn the outcome, run `supnode show %[1]s`",
+		g.sup.Sub(ch.ID), g.trials[ch.ID].required)
 }
 
 // forgiven returns the children that have crashed without failing their trial.

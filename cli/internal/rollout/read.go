@@ -48,7 +48,9 @@ func readSupervisor(ctx context.Context, sess *session.Session, sup supervisor.N
 }
 
 // readChildren returns a supervisor and its children, or its former children if their exits have stopped it.
-func readChildren(ctx context.Context, sess *session.Session, sup supervisor.Name) (s supervisor.Info, children []supervisor.ChildInfo, err error) {
+func readChildren(
+	ctx context.Context, sess *session.Session, sup supervisor.Name,
+) (s supervisor.Info, children []supervisor.ChildInfo, err error) {
 	s, err = readSupervisor(ctx, sess, sup)
 	switch {
 	case err != nil:

@@ -38,7 +38,10 @@ func Restart(ctx context.Context, sess *session.Session, sup string, o superviso
 	stopProgress()
 	if err != nil && ctx.Err() != nil {
 		stop() // a second signal ends the command
-		cancel := httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors", sup, "cancel"}, Query: url.Values{"request": {f.key}}}
+		cancel := httpclient.Request{
+			Method: http.MethodPost, Path: []string{"v1", "supervisors", sup, "cancel"},
+			Query: url.Values{"request": {f.key}},
+		}
 		if _, err := cl.Do(context.WithoutCancel(ctx), cancel); err != nil {
 			return fmt.Errorf("interrupted, but the restart was not cancelled: %w", err)
 		}
@@ -56,7 +59,8 @@ func Restart(ctx context.Context, sess *session.Session, sup string, o superviso
 		return fmt.Errorf("no child of %s was restarted: no node is eligible to run them again", sup)
 	}
 	skipped := describe.When(info.Skipped > 0, fmt.Sprintf(", %d skipped (stopped, or no eligible node)", info.Skipped))
-	return sess.PrintAnswer(r.Pages[0], sess.LinePrinter("%s%s: %d restarted%s", sup, describe.When(o.Set != "", "/"+string(o.Set)), info.Done, skipped))
+	return sess.PrintAnswer(r.Pages[0], sess.LinePrinter("%s%s: %d restarted%s",
+		sup, describe.When(o.Set != "", "/"+string(o.Set)), info.Done, skipped))
 }
 
 // RestartFromClient restarts children in batches, for clusters below cluster version 3, which have
@@ -90,7 +94,8 @@ func RestartFromClient(ctx context.Context, sess *session.Session, sup string, w
 			err = Watch(ctx, sess, sup, ids, watch)
 		}
 		if left -= len(batch); err != nil {
-			return fmt.Errorf("%w%s", err, describe.When(left > 0, fmt.Sprintf("\n%d remaining children of %s were not restarted", left, sup)))
+			return fmt.Errorf("%w%s", err,
+				describe.When(left > 0, fmt.Sprintf("\n%d remaining children of %s were not restarted", left, sup)))
 		}
 	}
 	return sess.LinePrinter("%s: %d restarted", sup, len(children))(httpclient.Answer{})
@@ -106,7 +111,8 @@ func IsDown(ch supervisor.ChildInfo) bool {
 
 // ForEachChild calls a method for several children and returns the responses as one list.
 func ForEachChild(
-	ctx context.Context, sess *session.Session, children []supervisor.ChildInfo, method func(*api.Client, context.Context, supervisor.Key) error,
+	ctx context.Context, sess *session.Session, children []supervisor.ChildInfo,
+	method func(*api.Client, context.Context, supervisor.Key) error,
 ) (httpclient.Answer, error) {
 	bodies, errs := make([]json.RawMessage, len(children)), make([]error, len(children))
 	slots := make(chan struct{}, maxConcurrent)

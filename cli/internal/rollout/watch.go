@@ -152,7 +152,8 @@ func (w *window) report(ctx context.Context) error {
 	var all []error
 	for _, g := range w.groups {
 		for _, id := range g.forgiven() {
-			w.sess.Notef("warning: %s has crashed with this spec: %s; see supnode logs %[1]s\n", g.sup.Sub(id), exitCause(g.trials[id].crash))
+			w.sess.Notef("warning: %s has crashed with this spec: %s; see supnode logs %[1]s\n",
+				g.sup.Sub(id), exitCause(g.trials[id].crash))
 		}
 		printExits(ctx, w.sess, g)
 		all = append(all, cmp.Or(g.failure(), g.unfinished()))
@@ -169,7 +170,8 @@ func failures(sup supervisor.Name, children []supervisor.ChildInfo) error {
 	var all []error
 	for _, ch := range children {
 		if exit := failedExit(ch); exit != nil {
-			all = append(all, fmt.Errorf("%s/%s exited shortly after starting: %s; see supnode logs %[1]s %[2]s", sup, ch.ID, exitCause(exit)))
+			all = append(all, fmt.Errorf("%s/%s exited shortly after starting: %s; see supnode logs %[1]s %[2]s",
+				sup, ch.ID, exitCause(exit)))
 		}
 	}
 	return errors.Join(all...)

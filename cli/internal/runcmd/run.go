@@ -116,7 +116,8 @@ func (c *command) run() *cobra.Command {
 	f = describeChild(cmd, "id", "behavior", "count", "significant", "after")
 	cmd.Flags().IntVar(&count, "count", 0, "run this many replicas, main.1 to main.N, spread over the nodes")
 	cmd.Flags().BoolVar(&waits, "wait", false, "run the command once with this stdin, stdout and stderr, and exit with its status")
-	cmd.Flags().BoolVarP(&f.interactive, "interactive", "i", false, "with --wait, also pass input from a terminal, or from a pipe that is silent for the first 5s")
+	cmd.Flags().BoolVarP(&f.interactive, "interactive", "i", false,
+		"with --wait, also pass input from a terminal, or from a pipe that is silent for the first 5s")
 	cmd.Flags().StringVar(&from, "from", "", "run the command once with the spec of this `SUP/CHILD`; implies --wait")
 	c.AddClientFlags(cmd)
 	return cmd
@@ -202,7 +203,9 @@ func (c *command) runScheduled(ctx context.Context, f *childFlags, name string, 
 	if err != nil {
 		return err
 	}
-	return c.Show(ctx, httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors"}, Body: body}, func(ans httpclient.Answer) error {
+	return c.Show(ctx, httpclient.Request{
+		Method: http.MethodPost, Path: []string{"v1", "supervisors"}, Body: body,
+	}, func(ans httpclient.Answer) error {
 		if err := c.PrintWarnings(ans); err != nil {
 			return err
 		}

@@ -157,7 +157,8 @@ func declaredChild(manifest *supervisor.Spec, unknown []string, path string) (su
 func (f *childFlags) inherit(source supervisor.ChildSpec) (supervisor.ExecArgs, error) {
 	command, wrong := supervisor.ParseExecArgs(source.SpawnArgs())
 	if len(wrong) > 0 { // the cluster may be newer than this program
-		return command, fmt.Errorf("cannot read the spec of %s: %s: %s; upgrade to a newer client", source.ID, wrong[0].Location, wrong[0].Message)
+		return command, fmt.Errorf("cannot read the spec of %s: %s: %s; upgrade to a newer client",
+			source.ID, wrong[0].Location, wrong[0].Message)
 	}
 	delete(command.Env, "SUPNODE_HOST_PORT") // no port is mapped
 	var spec, exec map[string]json.RawMessage

@@ -60,7 +60,8 @@ func (c *command) runJob(ctx context.Context, j job, streams jobStreams, body []
 			return err
 		}
 		if attached = err == nil; !attached && ctx.Err() == nil {
-			fmt.Fprintf(c.Err, "warning: reading the output from the log, where stderr is merged into stdout: %s\n", eventline.Printable(err.Error()))
+			fmt.Fprintf(c.Err, "warning: reading the output from the log, where stderr is merged into stdout: %s\n",
+				eventline.Printable(err.Error()))
 		}
 	}
 	if !attached {
@@ -87,7 +88,8 @@ func (c *command) runJob(ctx context.Context, j job, streams jobStreams, body []
 	err = c.PrintAnswer(ans, c.reportsLine(result))
 	if ch.LastExit.Reason == supervisor.ExitNormal {
 		if in := streams.input; in.hasData(0) && !in.passed.Load() {
-			return errors.New("the input came too late to reach " + name + "; use -i to wait for it, or < /dev/null if it is not meant for the job")
+			return errors.New("the input came too late to reach " + name +
+				"; use -i to wait for it, or < /dev/null if it is not meant for the job")
 		} else if in.keepOpen && streams.attach && !attached && !in.await(0) {
 			return errors.New(name + " ran without its input, which is still open; add < /dev/null if it is not meant for the job")
 		}
@@ -106,17 +108,19 @@ func outputClosed(err error) bool {
 // awaitJob waits until a job has been removed, or has stopped its supervisor.
 func (c *command) awaitJob(ctx context.Context, j job) error {
 	if j.sibling {
-		_, err := session.PollUntil(ctx, c.Session, 0, session.With((*api.Client).Child, j.Key), func(supervisor.ChildInfo) (string, error) {
-			return "waiting for " + j.Key.String(), nil
-		})
+		_, err := session.PollUntil(ctx, c.Session, 0, session.With((*api.Client).Child, j.Key),
+			func(supervisor.ChildInfo) (string, error) {
+				return "waiting for " + j.Key.String(), nil
+			})
 		if session.IsChildNotFound(err) {
 			return nil
 		}
 		return err
 	}
-	_, err := session.PollUntil(ctx, c.Session, 0, session.With((*api.Client).Supervisor, j.Supervisor), func(s supervisor.Info) (string, error) {
-		return describe.When(s.Status != supervisor.StatusStopped, "waiting for "+string(j.Supervisor)), nil
-	})
+	_, err := session.PollUntil(ctx, c.Session, 0, session.With((*api.Client).Supervisor, j.Supervisor),
+		func(s supervisor.Info) (string, error) {
+			return describe.When(s.Status != supervisor.StatusStopped, "waiting for "+string(j.Supervisor)), nil
+		})
 	return err
 }
 

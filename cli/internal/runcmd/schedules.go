@@ -30,7 +30,9 @@ func (c *command) schedules() *cobra.Command {
 		{
 			Use: "history SUP CHILD", Short: "List recent runs and why they failed, newest first", Args: session.Takes("SUP", "CHILD"),
 			RunE: func(cmd *cobra.Command, args []string) error {
-				return session.Display(cmd.Context(), c.Session, session.With((*api.Client).Schedule, session.ChildKey(args[0], args[1])), session.Decoded(c.printRuns))
+				return session.Display(cmd.Context(), c.Session,
+					session.With((*api.Client).Schedule, session.ChildKey(args[0], args[1])),
+					session.Decoded(c.printRuns))
 			},
 		},
 		c.waitsForRun(c.scheduleAction(supervisor.ScheduleRun, "Begin a run now, even while paused", "run started")),
@@ -93,13 +95,15 @@ func (c *command) listSchedules(ctx context.Context, sup string) error {
 func (c *command) printSchedules(all []supervisor.ScheduleInfo) error {
 	rows, warned := [][]string{{"CHILD", "SCHEDULE", "STATUS", "NEXT RUN", "LAST RUN"}}, map[string]bool{"": true}
 	for _, s := range all {
-		status := string(s.Status) + describe.When(s.Paused, ", paused") + describe.When(s.Blocked != "", ", blocked") + describe.When(s.Overdue > 0, ", overdue")
+		status := string(s.Status) + describe.When(s.Paused, ", paused") + describe.When(s.Blocked != "",
+			", blocked") + describe.When(s.Overdue > 0, ", overdue")
 		last := ""
 		if r := s.LastRun; r != nil {
 			last = fmt.Sprintf("%s at %s", r.Status, describe.WholeSeconds(r.EndedAt))
 		}
 		rows = append(rows, []string{
-			fmt.Sprintf("%s/%s", s.Supervisor, s.Child), s.Schedule.String(), strings.TrimPrefix(status, "idle, "), describe.WholeSeconds(s.NextRun), last,
+			fmt.Sprintf("%s/%s", s.Supervisor, s.Child), s.Schedule.String(), strings.TrimPrefix(status, "idle, "),
+			describe.WholeSeconds(s.NextRun), last,
 		})
 		if !warned[s.Blocked] {
 			warned[s.Blocked] = true
@@ -118,8 +122,11 @@ func (c *command) printRuns(s supervisor.ScheduleInfo) error {
 		}
 		rows = append(rows, []string{
 			describe.WholeSeconds(&r.ScheduledAt) + describe.When(r.Manual, " (manual)"),
-			string(r.Status) + describe.When(r.Exit != "", " ("+r.Exit+")") + describe.When(r.Skipped > 1, fmt.Sprintf(" (%d times)", r.Skipped)) +
-				describe.When(slices.ContainsFunc(r.LoggedAttempts(), func(a supervisor.RunAttempt) bool { return a.BackgroundKilled }), " (background processes killed)"),
+			string(r.Status) + describe.When(r.Exit != "", " ("+r.Exit+")") +
+				describe.When(r.Skipped > 1, fmt.Sprintf(" (%d times)", r.Skipped)) +
+				describe.When(slices.ContainsFunc(r.LoggedAttempts(), func(a supervisor.RunAttempt) bool {
+					return a.BackgroundKilled
+				}), " (background processes killed)"),
 			fmt.Sprint(r.Attempts), string(r.Node), duration, causeWithOutput(r), describe.When(r.ID != 0, fmt.Sprint(r.ID)),
 		})
 	}
@@ -145,6 +152,7 @@ func describeCause(r supervisor.Run) string {
 	for _, a := range r.LoggedAttempts() {
 		causes = append(causes, cmp.Or(a.Detail, a.Cause))
 	}
-	causes = append(causes, r.Cause+describe.When(r.Through != nil && r.Through.After(r.ScheduledAt), ", until "+describe.WholeSeconds(r.Through)))
+	causes = append(causes, r.Cause+describe.When(r.Through != nil && r.Through.After(r.ScheduledAt),
+		", until "+describe.WholeSeconds(r.Through)))
 	return strings.Join(slices.Compact(slices.DeleteFunc(causes, func(s string) bool { return s == "" })), "; ")
 }

@@ -43,10 +43,12 @@ func (c *command) runAndWait(ctx context.Context, k supervisor.Key) error {
 	}
 	var run supervisor.Run
 	await := func(done func() bool) error {
-		_, err := session.PollUntil(ctx, c.Session, 0, session.With((*api.Client).Schedule, k), func(s supervisor.ScheduleInfo) (waiting string, err error) {
-			run, err = findRun(s, id)
-			return describe.When(!done(), fmt.Sprintf("waiting for run %d of %s", id, k)+describe.When(s.Waiting != "", ": "+s.Waiting)), err
-		})
+		_, err := session.PollUntil(ctx, c.Session, 0, session.With((*api.Client).Schedule, k),
+			func(s supervisor.ScheduleInfo) (waiting string, err error) {
+				run, err = findRun(s, id)
+				return describe.When(!done(), fmt.Sprintf("waiting for run %d of %s",
+					id, k)+describe.When(s.Waiting != "", ": "+s.Waiting)), err
+			})
 		return err
 	}
 	if err := await(func() bool { return run.Attempts > 0 || run.Status != supervisor.RunActive }); err != nil {
@@ -98,7 +100,8 @@ func findRun(s supervisor.ScheduleInfo, id uint64) (supervisor.Run, error) {
 
 func describeRun(k supervisor.Key, r supervisor.Run) string {
 	cause := cmp.Or(describeCause(r), r.Exit)
-	return eventline.Printable(fmt.Sprintf("run %d of %s: %s", r.ID, k, r.Status) + describe.When(cause != "" && r.Status != supervisor.RunSucceeded, " ("+cause+")"))
+	return eventline.Printable(fmt.Sprintf("run %d of %s: %s",
+		r.ID, k, r.Status) + describe.When(cause != "" && r.Status != supervisor.RunSucceeded, " ("+cause+")"))
 }
 
 // explainRun precedes logs --run. It says why a run has no attempts, and keeps an older node, which

@@ -33,9 +33,11 @@ type childFlags struct {
 func describeChild(cmd *cobra.Command, but ...string) *childFlags {
 	f := &childFlags{spec: fields{}, exec: fields{}}
 	cmd.Flags().SetNormalizeFunc(shortScheduleFlags)
-	f.spec.flags(cmd, reflect.TypeFor[supervisor.ChildSpec](), append(but, "args", "count", "per_node", "one_off", "selector", "supervisor", "-", "")...)
+	f.spec.flags(cmd, reflect.TypeFor[supervisor.ChildSpec](),
+		append(but, "args", "count", "per_node", "one_off", "selector", "supervisor", "-", "")...)
 	f.exec.flags(cmd, reflect.TypeFor[supervisor.ExecArgs](), "command", "args", "attach", "terminal", "replaces")
-	cmd.Flags().StringVar(&f.selector, "selector", "", strings.Join(selectorkind.Simple, ", ")+", or JSON: {\"custom\": NAME} (default: the supervisor's)")
+	cmd.Flags().StringVar(&f.selector, "selector", "",
+		strings.Join(selectorkind.Simple, ", ")+", or JSON: {\"custom\": NAME} (default: the supervisor's)")
 	cmd.Flags().StringVar(&f.entrypoint, "entrypoint", "", "with --image, the program that replaces the image's entrypoint")
 	cmd.Flags().StringVar(&f.pin, "node", "", "pin the child to this node")
 	return f
@@ -73,7 +75,8 @@ func (c *command) startChild() *cobra.Command {
 			}
 			usesEntrypoint := len(args) == 1 && f.exec["image"] != nil
 			if !usesEntrypoint && (dash != 1 || len(args) < 2) || f.spec["id"] == nil {
-				return session.Usagef("specify --id ID -- COMMAND [ARG…], or a FILE with a child spec, or --args for a simple_one_for_one supervisor")
+				return session.Usagef(
+					"specify --id ID -- COMMAND [ARG…], or a FILE with a child spec, or --args for a simple_one_for_one supervisor")
 			}
 			if err := f.checkTimeout(cmd); err != nil {
 				return err
@@ -91,7 +94,9 @@ func (c *command) startChild() *cobra.Command {
 		},
 	}
 	f = describeChild(cmd)
-	session.AddChoiceFlag(cmd, &wait, "wait", "", "return when the child has started (default) or when the request is committed: started or committed", "started", "committed")
+	session.AddChoiceFlag(cmd, &wait, "wait", "",
+		"return when the child has started (default) or when the request is committed: started or committed",
+		"started", "committed")
 	cmd.Flags().StringVar(&list, "args", "", "JSON array appended to the args of a simple_one_for_one template ([] for none)")
 	c.AddClientFlags(cmd)
 	return cmd
@@ -218,7 +223,8 @@ func (f *childFlags) body(command []string) ([]byte, error) {
 // checkTimeout refuses the client's --timeout where it would be mistaken for schedule.timeout.
 func (f *childFlags) checkTimeout(cmd *cobra.Command) error {
 	if f.spec["schedule"] != nil && cmd.Flags().Changed("timeout") && !cmd.Flags().Changed("schedule-timeout") {
-		return session.Usagef("--timeout is how long to wait for a leader; to limit each run, use --schedule-timeout (infinity for no limit)")
+		return session.Usagef(
+			"--timeout is how long to wait for a leader; to limit each run, use --schedule-timeout (infinity for no limit)")
 	}
 	return nil
 }

@@ -162,5 +162,6 @@ func Decoded[T any](print func(T) error) func(httpclient.Answer) error {
 func (s *Session) WarnOfLeftovers(child, processes string) {
 	s.Notef("warning: the stop of %s killed leftover processes (%s); if a shell or script starts the program, "+
 		"start it with exec, so that it gets the stop signal and the time to finish; if the stop waited for them, "+
-		"raise shutdown_timeout, or set stop_signal_to: main to avoid the wait\n", eventline.Printable(child), eventline.Printable(processes))
+		"raise shutdown_timeout, or set stop_signal_to: main to avoid the wait\n",
+		eventline.Printable(child), eventline.Printable(processes))
 }

@@ -80,7 +80,9 @@ func ForContext(std IO, name string, timeout time.Duration) *Session {
 // AddClientFlags adds the flags shared by commands that call the HTTP API.
 func (s *Session) AddClientFlags(cmds ...*cobra.Command) {
 	for _, cmd := range cmds {
-		cmd.Flags().StringArrayVar(&s.addrs, "addr", nil, "`list` of node addresses, tried in order (env SUPNODE_ADDR, default: the current context or "+httpclient.DefaultAddr+")")
+		cmd.Flags().StringArrayVar(&s.addrs, "addr", nil,
+			"`list` of node addresses, tried in order (env SUPNODE_ADDR, default: the current context or "+
+				httpclient.DefaultAddr+")")
 		cmd.Flags().StringVar(&s.token, "token", "", "bearer token (env SUPNODE_TOKEN)")
 		cmd.Flags().StringVar(&s.caCert, "ca-cert", "", "PEM `file` of the CA that signed the API's certificate (env SUPNODE_CA_CERT)")
 		cmd.Flags().StringVar(&s.context, "context", "", "saved connection to use instead of the current one (env SUPNODE_CONTEXT)")
@@ -110,7 +112,9 @@ func (s *Session) Connection() (contexts.Connection, error) {
 	if addrs := os.Getenv("SUPNODE_ADDR"); addrs != "" {
 		env.Addrs = []string{addrs}
 	}
-	conn, err := contexts.Select(contexts.Settings{Context: s.context, Addrs: s.addrs, Token: s.token, CAFile: s.caCert}, env, contexts.Load)
+	conn, err := contexts.Select(contexts.Settings{
+		Context: s.context, Addrs: s.addrs, Token: s.token, CAFile: s.caCert,
+	}, env, contexts.Load)
 	// On a host that init has set up, the default address would need HTTPS and a token.
 	if conn.Name == contexts.Local && len(s.addrs)+len(env.Addrs) == 0 && conn.Token == "" && conn.CAFile == "" {
 		if socket, err := net.DialTimeout("unix", ServiceSocket, time.Second); err == nil {

@@ -76,7 +76,9 @@ func Bundle(ctx context.Context, sess *session.Session, source *bundle.Source) (
 
 // Describe formats the path, the size and the digest of a bundle.
 func Describe(s *bundle.Source) string {
-	return fmt.Sprintf("%s (%s, %s) as %s", eventline.Printable(s.Path), textutil.Count(s.Entries, "entry", "entries"), describe.Size(s.Size), s.Digest.Short())
+	return fmt.Sprintf("%s (%s, %s) as %s",
+		eventline.Printable(s.Path), textutil.Count(s.Entries, "entry", "entries"),
+		describe.Size(s.Size), s.Digest.Short())
 }
 
 // statusLine replaces the last line of a terminal.
@@ -97,7 +99,9 @@ func ShowDistribution(ctx context.Context, sess *session.Session, sources []*bun
 			listed, _ := session.Fetch(ctx, sess, (*api.Client).Bundles) // the apply reports errors
 			for _, b := range listed {
 				last, known := shown[b.Digest]
-				if (!known || last != b.Unpacked) && slices.ContainsFunc(sources, func(s *bundle.Source) bool { return s.Digest == b.Digest }) {
+				if (!known || last != b.Unpacked) && slices.ContainsFunc(sources, func(s *bundle.Source) bool {
+					return s.Digest == b.Digest
+				}) {
 					shown[b.Digest] = b.Unpacked
 					fmt.Fprintf(sess.Err, "bundle %s is unpacked on %s\n", b.Digest.Short(), textutil.Count(b.Unpacked, "node", "nodes"))
 				}
@@ -136,7 +140,9 @@ func ShowPulls(ctx context.Context, sess *session.Session, body []byte) (stop fu
 		for poll.Sleep(ctx, time.Second) && ctx.Err() == nil && !sess.JSON() && len(own) > 0 {
 			all, _ := session.Fetch(ctx, sess, (*api.Client).Images) // the request reports errors
 			for _, i := range all {
-				line := fmt.Sprintf("image %s: %s%s", i.Image.Short(), describe.PullStatus(i), describe.When(len(i.Nodes) > 0, fmt.Sprintf(", done on %d", len(i.Nodes))))
+				line := fmt.Sprintf("image %s: %s%s",
+					i.Image.Short(), describe.PullStatus(i),
+					describe.When(len(i.Nodes) > 0, fmt.Sprintf(", done on %d", len(i.Nodes))))
 				if own[origin(i.Image)] && len(i.Pulling) > 0 && line != shown[i.Image] {
 					shown[i.Image] = line
 					fmt.Fprintln(sess.Err, eventline.Printable(line))

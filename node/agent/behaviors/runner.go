@@ -57,9 +57,11 @@ func Start(c Config, sink func(agent.Event)) *Runner {
 	}
 	r := &Runner{lease: newLease(c.Clock), sink: sink, log: c.Logger}
 	r.system = actor.NewSystem(actorhost.Options{
-		Node: string(c.Node), Registry: c.Registry, Watch: watch{r}, Open: r.lease.open, Router: c.Router, Monitor: c.Monitor, Keep: c.Keep, Cluster: c.Cluster, Encode: c.Encode,
+		Node: string(c.Node), Registry: c.Registry, Watch: watch{r}, Open: r.lease.open, Router: c.Router,
+		Monitor: c.Monitor, Keep: c.Keep, Cluster: c.Cluster, Encode: c.Encode,
 		Rollbacks:  c.Rollbacks,
-		KeepAlarms: c.KeepAlarms, Queues: c.Queues, SendOnce: c.SendOnce, Observe: c.Observe, Passivate: c.Passivate, Logger: c.ActorLogger, Now: c.Now,
+		KeepAlarms: c.KeepAlarms, Queues: c.Queues, SendOnce: c.SendOnce, Observe: c.Observe,
+		Passivate: c.Passivate, Logger: c.ActorLogger, Now: c.Now,
 	})
 	return r
 }

@@ -24,7 +24,9 @@ import (
 //
 // On the host, the guardian runs the program like a probe. In a container, the program joins the
 // container's PID namespace instead, so the kernel kills it with the container.
-func (r *Runner) Exec(ctx context.Context, k sup.Key, inc sup.Incarnation, q console.ExecRequest, s console.Streams) (status int, err error) {
+func (r *Runner) Exec(
+	ctx context.Context, k sup.Key, inc sup.Incarnation, q console.ExecRequest, s console.Streams,
+) (status int, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	g := &guest{cancel: cancel, done: make(chan struct{})}

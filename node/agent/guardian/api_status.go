@@ -62,7 +62,9 @@ func (r *Runner) Containers() map[podman.ID]bool {
 // BridgedContainers returns Podman's names of the running containers on its bridge, by their addresses.
 func (r *Runner) BridgedContainers() map[netip.Addr]string {
 	r.mu.Lock()
-	tasks := slices.DeleteFunc(slices.Collect(maps.Values(r.byPID)), func(t *task) bool { return t.stop.requested || !t.program.ownNetwork() })
+	tasks := slices.DeleteFunc(slices.Collect(maps.Values(r.byPID)), func(t *task) bool {
+		return t.stop.requested || !t.program.ownNetwork()
+	})
 	r.mu.Unlock()
 	names := map[netip.Addr]string{}
 	for _, t := range tasks {

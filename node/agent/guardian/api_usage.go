@@ -67,7 +67,8 @@ func (r *Runner) countEscaped(t *task, processes []ProcessSnapshot) (n int) {
 		t.process.escaped = true
 		r.mu.Unlock()
 		if !warned {
-			r.config.Logger.Warn("limits no longer cover a process that left the command's cgroup", "child", t.spawn.Key.String(), "pid", p.PID, "cgroup", to)
+			r.config.Logger.Warn("limits no longer cover a process that left the command's cgroup",
+				"child", t.spawn.Key.String(), "pid", p.PID, "cgroup", to)
 		}
 	}
 	return n

@@ -33,7 +33,10 @@ func (r *Runner) DialService(ctx context.Context, k sup.Key, inc sup.Incarnation
 	return r.dial(ctx, id{k, inc}, port, r.dialService)
 }
 
-func (r *Runner) dial(ctx context.Context, name id, port int, connect func(context.Context, *task, int, time.Duration) (*net.TCPConn, error)) (net.Conn, error) {
+func (r *Runner) dial(
+	ctx context.Context, name id, port int,
+	connect func(context.Context, *task, int, time.Duration) (*net.TCPConn, error),
+) (net.Conn, error) {
 	if port < 0 || port > 65535 {
 		return nil, fmt.Errorf("invalid port %d", port)
 	}

@@ -55,7 +55,8 @@ type savedGuardian struct {
 
 // policy describes the settings that decide which commands may start.
 func (c Config) policy() string {
-	return fmt.Sprintf("%q %q %q %q %t", []string(c.Allow), []string(c.DenyEnv), []string(c.Users), []string(c.Volumes), c.Containers != nil)
+	return fmt.Sprintf("%q %q %q %q %t",
+		[]string(c.Allow), []string(c.DenyEnv), []string(c.Users), []string(c.Volumes), c.Containers != nil)
 }
 
 // Save adds the state of a frozen runner to a handover, from which [Resume] continues.

@@ -59,7 +59,9 @@ func detailOf(status syscall.WaitStatus, reason sup.ExitReason, forcedBecause st
 // cannotStart explains a fork or exec error and suggests a remedy.
 func cannotStart(errno syscall.Errno, file, dir string) string {
 	explanations := map[syscall.Errno]string{
-		syscall.ENOENT:  fmt.Sprintf("its interpreter (the #! line of a script, the loader of a program) or dir %s does not exist on this node", dir),
+		syscall.ENOENT: fmt.Sprintf(
+			"its interpreter (the #! line of a script, the loader of a program) or dir %s does not exist on this node",
+			dir),
 		syscall.EACCES:  fmt.Sprintf("the command's user may not execute it or enter dir %s", dir),
 		syscall.EPERM:   "the command's user may not execute it",
 		syscall.ENOEXEC: "it is neither an executable for this machine nor a script with a #! line",

@@ -269,7 +269,8 @@ func (g *guardian) spawn(s *wire.Spawn, o *output, group *cgroup.Group, more ...
 	s.InCgroup = group != nil
 	if g.version < format.Version {
 		if needs, field := format.Needs(s); needs > g.version {
-			return fmt.Errorf("the node's guardian has version %d, which lacks %s; restart the node's service to replace it", g.version, field)
+			return fmt.Errorf("the node's guardian has version %d, which lacks %s; restart the node's service to replace it",
+				g.version, field)
 		}
 	}
 	return g.send(wire.Order{Spawn: s}, append([]int{o.write, group.FD()}, more...)...)

@@ -86,7 +86,8 @@ func probeAsVisitor(ctx context.Context, dial dialFunc, target string, routed, o
 		visitorStatus, _ := probeHTTP(ctx, dial, other.String(), routed, own)
 		localStatus, _ := probeHTTP(ctx, dial, other.String(), own)
 		if visitorStatus == 0 || visitorStatus == status && localStatus != status { // 0 means that there was no response
-			return fmt.Errorf("%w, although localhost is served; allow the host in the application, or give the probe headers: {Host: localhost}", err)
+			return fmt.Errorf(
+				"%w, although localhost is served; allow the host in the application, or give the probe headers: {Host: localhost}", err)
 		}
 	}
 	return nil

@@ -132,7 +132,8 @@ func (b *taskBundles) check(p Program, program string) error {
 	case !inside:
 	case errors.Is(err, os.ErrNotExist):
 		if top, _ := os.ReadDir(b.dir); len(top) == 1 && top[0].IsDir() && !strings.HasPrefix(name, top[0].Name()+"/") {
-			return fmt.Errorf("bundle %s has no file ./%s, because all its files are in the directory %[3]q; write ./%[3]s/%[2]s and set dir: %[3]s",
+			return fmt.Errorf(
+				"bundle %s has no file ./%s, because all its files are in the directory %[3]q; write ./%[3]s/%[2]s and set dir: %[3]s",
 				p.Bundle.Short(), name, top[0].Name())
 		}
 		return fmt.Errorf("bundle %s has no file ./%s", p.Bundle.Short(), name)

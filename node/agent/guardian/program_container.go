@@ -103,7 +103,9 @@ func (p Program) volumes(allow Allow, bundle, files string) (mounts []string, er
 		}
 		switch {
 		case errors.Is(err, os.ErrNotExist) && len(allow) == 0 && !readsTimeZone(volume):
-			return nil, fmt.Errorf("volume %s does not exist on this node; use a named volume, or create it and add it to exec.containers.volumes", given)
+			return nil,
+				fmt.Errorf(
+					"volume %s does not exist on this node; use a named volume, or create it and add it to exec.containers.volumes", given)
 		case errors.Is(err, os.ErrNotExist):
 			return nil, fmt.Errorf("volume %s does not exist on this node; create it, or pin the child to a node that has it", given)
 		case err != nil:
@@ -115,7 +117,9 @@ func (p Program) volumes(allow Allow, bundle, files string) (mounts []string, er
 			target += ":ro"
 		case readsTimeZone(volume):
 		case !inside(bundle) && !inside(files) && !allow.Permits(source) && !allow.withLinksResolved().Permits(source):
-			return nil, fmt.Errorf("volume %s is not allowed on this node; add it or a glob that matches it to exec.containers.volumes (now: %s)", source, allow)
+			return nil,
+				fmt.Errorf("volume %s is not allowed on this node; add it or a glob that matches it to exec.containers.volumes (now: %s)",
+					source, allow)
 		}
 		mounts = append(mounts, source+":"+target)
 	}

@@ -26,7 +26,8 @@ func (p Program) resolve(allow Allow, env []string) (string, error) {
 	file, err := filepath.EvalSymlinks(found)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return "", fmt.Errorf("command %q does not exist on this node; %s", p.Command, cmp.Or(argumentsHint(p.Command), "install it, or pin the child to a node that has it"))
+		return "", fmt.Errorf("command %q does not exist on this node; %s",
+			p.Command, cmp.Or(argumentsHint(p.Command), "install it, or pin the child to a node that has it"))
 	case err != nil:
 		return "", fmt.Errorf("command %q cannot be found: %w", p.Command, err)
 	}
@@ -35,7 +36,8 @@ func (p Program) resolve(allow Allow, env []string) (string, error) {
 		if file != p.Command {
 			resolvedNote = fmt.Sprintf(", which is %s,", file)
 		}
-		return "", fmt.Errorf("command %q%s is not allowed on this node; add %s or a glob that matches it to exec.allow (now: %s)", p.Command, resolvedNote, file, allow)
+		return "", fmt.Errorf("command %q%s is not allowed on this node; add %s or a glob that matches it to exec.allow (now: %s)",
+			p.Command, resolvedNote, file, allow)
 	}
 	info, err := os.Stat(file)
 	switch {
@@ -99,7 +101,8 @@ func lookUp(name string, env []string) (string, error) {
 			return file, nil
 		}
 	}
-	return "", fmt.Errorf("command %q is not in PATH (%s) on this node; %s", name, list, cmp.Or(argumentsHint(name), "give its absolute path"))
+	return "", fmt.Errorf("command %q is not in PATH (%s) on this node; %s",
+		name, list, cmp.Or(argumentsHint(name), "give its absolute path"))
 }
 
 // maxFirstLine is what the kernel reads of a script.
@@ -136,7 +139,8 @@ func checkScript(file string, env []string) error {
 		return fmt.Errorf("%s is a script for %s, which does not exist on this node; install it, or fix the #! line", file, words[0])
 	}
 	if len(words) == 2 && filepath.Base(words[0]) == "env" && envCannotFind(words[1], env) {
-		return fmt.Errorf("%s is a script for %s, which is not in PATH (%s) on this node; install it, or set env.PATH", file, words[1], searchPath(env))
+		return fmt.Errorf("%s is a script for %s, which is not in PATH (%s) on this node; install it, or set env.PATH",
+			file, words[1], searchPath(env))
 	}
 	return nil
 }

@@ -36,7 +36,9 @@ func (p Program) prepare(c Config, spawn agent.Spawn) (request, probeSpawn wire.
 		request.OpenFiles = p.Limits.OpenFiles
 		var own unix.Rlimit
 		if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &own); err == nil && uint64(request.OpenFiles) > own.Max {
-			return request, probeSpawn, fmt.Errorf("limits.open_files %d exceeds supnode's hard limit of %d; raise it with ulimit -Hn or systemd's LimitNOFILE=", request.OpenFiles, own.Max)
+			return request, probeSpawn,
+				fmt.Errorf("limits.open_files %d exceeds supnode's hard limit of %d; raise it with ulimit -Hn or systemd's LimitNOFILE=",
+					request.OpenFiles, own.Max)
 		}
 	}
 	if l := p.Liveness; l != nil {
@@ -47,7 +49,10 @@ func (p Program) prepare(c Config, spawn agent.Spawn) (request, probeSpawn wire.
 
 // prepareContainer is prepare for a container. The result holds the container's environment.
 func (p Program) prepareContainer(c Config, spawn agent.Spawn, env []string) (request wire.Spawn, err error) {
-	request = wire.Spawn{Session: spawn.Session, Keep: spawn.Keep, Key: spawn.Key, Inc: spawn.Inc, Env: env, Dir: "/", StdinOpen: p.StdinOpen}
+	request = wire.Spawn{
+		Session: spawn.Session, Keep: spawn.Keep, Key: spawn.Key, Inc: spawn.Inc,
+		Env: env, Dir: "/", StdinOpen: p.StdinOpen,
+	}
 	if request.Path, err = c.Containers.Path(); err != nil {
 		return request, err
 	}

@@ -27,7 +27,9 @@ func (p Program) withSecrets(secrets []lease.Secret, expand bool, deny Deny) (Pr
 			}
 			env[name] = strings.TrimSuffix(string(s.Value), "\n")
 			if strings.Contains(env[name], "\x00") {
-				return p, fmt.Errorf("secret %q contains a NUL byte, which the variable %s cannot hold; deliver it with files", s.Name, name)
+				return p,
+					fmt.Errorf("secret %q contains a NUL byte, which the variable %s cannot hold; deliver it with files",
+						s.Name, name)
 			}
 		}
 	}

@@ -74,7 +74,8 @@ func checkOwner(name sup.ChildID, dir string, uid int) error {
 		uid = os.Geteuid()
 	}
 	if owner := int(info.Sys().(*syscall.Stat_t).Uid); uid != 0 && uid != owner && info.Mode()&0o022 == 0 {
-		return fmt.Errorf("volume %s belongs to user %d, but the command runs as user %d; set user, or change the owner of %s", name, owner, uid, dir)
+		return fmt.Errorf("volume %s belongs to user %d, but the command runs as user %d; set user, or change the owner of %s",
+			name, owner, uid, dir)
 	}
 	return nil
 }

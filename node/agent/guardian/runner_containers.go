@@ -56,7 +56,8 @@ func (r *Runner) signalContainer(t *task, s unix.Signal, main bool) {
 	if suspends(s) && proc.NamespacePID(pid) != 1 { // catatonit, Podman's init, blocks these signals in its program
 		r.background(func() {
 			if err := proc.UnblockHandled(pid, s); err != nil {
-				r.config.Logger.Warn("cannot unblock a signal in a container; set init: false", "child", t.spawn.Key.String(), "signal", s, "error", err)
+				r.config.Logger.Warn("cannot unblock a signal in a container; set init: false",
+					"child", t.spawn.Key.String(), "signal", s, "error", err)
 			}
 		})
 	}

@@ -25,7 +25,9 @@ func (r *Runner) Startable(ctx context.Context, commands [][]json.RawMessage) (w
 // position in commands. variables has the names of the variables that each command gets from secrets. If
 // that map is nil, the files are not checked. supervisors has the top-level supervisors of the commands
 // whose named volumes are to be checked.
-func (r *Runner) StartableWith(ctx context.Context, commands [][]json.RawMessage, variables map[int][]string, supervisors map[int]sup.Name) (wrong []string, known bool) {
+func (r *Runner) StartableWith(
+	ctx context.Context, commands [][]json.RawMessage, variables map[int][]string, supervisors map[int]sup.Name,
+) (wrong []string, known bool) {
 	answer := make(chan []string, 1)
 	r.mu.Lock()
 	if r.closing || r.preflights >= maxPreflights {

@@ -70,7 +70,8 @@ func newReadiness(spec sup.Ready, request *wire.Spawn, c Config) (check *readine
 }
 
 func (check *readiness) newSchedule() *probeSchedule {
-	return newProbeSchedule(sup.Liveness{Command: check.spec.Command, TCP: check.spec.TCP, HTTP: check.spec.HTTP, Headers: check.spec.Headers,
+	return newProbeSchedule(sup.Liveness{Command: check.spec.Command, TCP: check.spec.TCP,
+		HTTP: check.spec.HTTP, Headers: check.spec.Headers,
 		Interval: check.spec.Interval, Timeout: check.spec.Timeout, Failures: math.MaxInt}, boottime.Now())
 }
 

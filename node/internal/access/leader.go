@@ -40,7 +40,8 @@ func (s *Service) prepare(ctx context.Context, server service.Server, r *service
 				"server %s has no admin.tokens_file; create one with `supnode token new`, and restart every server with it", a.node.Name)}
 		case !explicit && a.TokensFile != digestOf(own):
 			return &sup.Problem{Code: sup.CodeConflict, Node: a.node.Name, Detail: fmt.Sprintf(
-				"the tokens files of %s and %s differ; run `supnode token import FILE` with the right one first", a.node.Name, s.host.Peers.Name)}
+				"the tokens files of %s and %s differ; run `supnode token import FILE` with the right one first",
+				a.node.Name, s.host.Peers.Name)}
 		}
 	}
 	if explicit {

@@ -38,7 +38,8 @@ func (s *Service) Authenticate(secret string) (auth.Token, *sup.Problem) {
 	case !now.StoresTokens(): // a recovery has just removed them
 		return refuse(sup.CodeUnauthorized, "unknown token")
 	case s.host.Server() == nil:
-		return refuse(sup.CodeNotAServer, "node %s is an agent, and only servers accept tokens: ask a server (%s)", s.host.Peers.Name, strings.Join(now.TokenState().Servers, ", "))
+		return refuse(sup.CodeNotAServer, "node %s is an agent, and only servers accept tokens: ask a server (%s)",
+			s.host.Peers.Name, strings.Join(now.TokenState().Servers, ", "))
 	case secret == "":
 		return refuse(sup.CodeUnauthorized, "missing header Authorization: Bearer TOKEN")
 	case !now.HasTokens():
@@ -59,7 +60,10 @@ func (s *Service) Authenticate(secret string) (auth.Token, *sup.Problem) {
 func (s *Service) Check(secret string, needs sup.Role) *sup.Problem {
 	t, p := s.Authenticate(secret)
 	if p == nil && !t.Role.Includes(needs) {
-		p = &sup.Problem{Code: sup.CodeForbidden, Detail: fmt.Sprintf("this request requires the %s role; token %q has the %s role", needs, t.Name, t.Role)}
+		p = &sup.Problem{
+			Code: sup.CodeForbidden, Detail: fmt.Sprintf("this request requires the %s role; token %q has the %s role",
+				needs, t.Name, t.Role),
+		}
 	}
 	return p
 }

@@ -107,7 +107,8 @@ func (c *Checker) unusableSecret(s *fsm.State, spec *sup.Spec) *sup.Problem {
 		for _, variable := range slices.Sorted(maps.Keys(child.Secrets)) {
 			if name := child.Secrets[variable]; binary[name] && child.Behavior == sup.ExecBehavior {
 				return &sup.Problem{Code: sup.CodeConflict, Name: name, Detail: fmt.Sprintf(
-					"secret %q contains a NUL byte, which the variable %s cannot hold; put another value, or deliver it with files", name, variable)}
+					"secret %q contains a NUL byte, which the variable %s cannot hold; put another value, or deliver it with files",
+					name, variable)}
 			}
 		}
 	}
@@ -218,7 +219,9 @@ func (r *candidate) describeImages(context.Context) *sup.Problem {
 		for _, source := range child.Images() {
 			image, known := r.Images.Inspect(source.Image)
 			if known && !slices.ContainsFunc(r.Resolved, func(i sup.ResolvedImage) bool { return i.Image == source.Image }) {
-				r.Resolved = append(r.Resolved, sup.ResolvedImage{Image: source.Image, Config: image.Config, KeptFor: r.keptFor[source.Image]})
+				r.Resolved = append(r.Resolved, sup.ResolvedImage{
+					Image: source.Image, Config: image.Config, KeptFor: r.keptFor[source.Image],
+				})
 			}
 			args, _ := sup.ParseExecArgs(child.SpawnArgs())
 			for _, path := range image.Config.Uncovered(args) {

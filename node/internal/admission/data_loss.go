@@ -162,7 +162,9 @@ func lostMounts(s *fsm.State, now, next []worker, manifest *sup.Spec) (hazards [
 			}
 			// Removing a child keeps its data, but a rename of both the child and its volume looks the same.
 			for _, w := range beginners {
-				if i := slices.IndexFunc(w.mounts, func(m sup.Mount) bool { return isEmpty(m) && samePlace(m, data) }); i >= 0 && !mounted[source(data)] {
+				if i := slices.IndexFunc(w.mounts, func(m sup.Mount) bool {
+					return isEmpty(m) && samePlace(m, data)
+				}); i >= 0 && !mounted[source(data)] {
 					hazards = append(hazards, startsEmpty(w, w.mounts[i], source(data)))
 					break
 				}
@@ -195,7 +197,8 @@ func (w worker) loses(data sup.Mount, next worker, isEmpty func(sup.Mount) bool)
 		switch {
 		case w.has(m), m.Volume == "" && (kept || data.Volume == ""): // host paths often hold no data
 			continue
-		case data.Target != "" && strings.HasPrefix(m.Target, data.Target+"/") && !slices.ContainsFunc(w.mounts, func(own sup.Mount) bool { return own.Target == m.Target }):
+		case data.Target != "" && strings.HasPrefix(m.Target, data.Target+"/") &&
+			!slices.ContainsFunc(w.mounts, func(own sup.Mount) bool { return own.Target == m.Target }):
 			former = "a directory of " + former
 		case kept || !samePlace(m, data):
 			continue
@@ -215,7 +218,8 @@ func (w worker) loses(data sup.Mount, next worker, isEmpty func(sup.Mount) bool)
 		add("would get volume %s at %s, so what it wrote to %s is no longer there", data.Volume, next.mounts[i].Target, data.Target)
 	default:
 		add("would no longer have volume %s, and not see what was written there", data.Volume)
-		hazards[0].anonymous = separators.ReplaceAllString(string(data.Volume), "") == separators.ReplaceAllString(string(w.key.Child)+data.Target, "")
+		hazards[0].anonymous = separators.ReplaceAllString(string(data.Volume),
+			"") == separators.ReplaceAllString(string(w.key.Child)+data.Target, "")
 	}
 	return hazards
 }
@@ -348,6 +352,7 @@ func (p programs) sameSettings(w, other worker) bool {
 func (r *candidate) isImageData(w worker, volume sup.ChildID) bool {
 	image, _ := r.Images.Inspect(w.command().Image)
 	return slices.ContainsFunc(w.mounts, func(m sup.Mount) bool {
-		return m.Volume == volume && len(image.Config.Uncovered(sup.ExecArgs{Volumes: []string{":" + m.Target}})) < len(image.Config.Volumes)
+		return m.Volume == volume &&
+			len(image.Config.Uncovered(sup.ExecArgs{Volumes: []string{":" + m.Target}})) < len(image.Config.Volumes)
 	})
 }

@@ -62,7 +62,8 @@ func checkHandover(s *fsm.State, now, next []fsm.VolumeUser) *sup.Problem {
 			for _, u := range next {
 				if slices.Contains(u.Volumes, volume) && !uses(now, u.Key, volume) {
 					return &sup.Problem{Code: sup.CodeConflict, Supervisor: old.Key.Supervisor, Child: old.Key.Child, Detail: fmt.Sprintf(
-						"%s would take volume %s from %s, and both could run at once; run `supnode stop %[3]s` first", u.Key, volume.Child, old.Key)}
+						"%s would take volume %s from %s, and both could run at once; run `supnode stop %[3]s` first",
+						u.Key, volume.Child, old.Key)}
 				}
 			}
 		}
@@ -88,7 +89,8 @@ func checkGroup(s *fsm.State, group []fsm.VolumeUser) *sup.Problem {
 			reasons = append(reasons, fmt.Sprintf("%s: %s", n.Name, why))
 		}
 	}
-	p.Detail = fmt.Sprintf("no node suits %s and the children that share its volumes (%s); change their placement, or run `supnode volumes move`",
+	p.Detail = fmt.Sprintf(
+		"no node suits %s and the children that share its volumes (%s); change their placement, or run `supnode volumes move`",
 		group[0].Key, strings.Join(reasons, "; "))
 	return p
 }

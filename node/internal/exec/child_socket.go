@@ -58,7 +58,10 @@ type socketHandler struct {
 func (h *socketHandler) me(w http.ResponseWriter, r *http.Request) {
 	child, _, err := h.cluster.Child(r.Context(), h.key, "", false)
 	if err == nil && child.Incarnation != h.inc.Token() {
-		err = &sup.Problem{Code: sup.CodeStale, Supervisor: h.key.Supervisor, Child: h.key.Child, Detail: fmt.Sprintf("another incarnation of %s is running", h.key)}
+		err = &sup.Problem{
+			Code: sup.CodeStale, Supervisor: h.key.Supervisor, Child: h.key.Child,
+			Detail: fmt.Sprintf("another incarnation of %s is running", h.key),
+		}
 	}
 	if err != nil {
 		h.writeError(w, err)

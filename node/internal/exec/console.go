@@ -37,12 +37,13 @@ type execRequest struct {
 // ServeConsoles registers the RPC handler. If disabled, the node only passes consoles on to others.
 func (s *Service) ServeConsoles(disabled bool) {
 	s.noConsoles = disabled
-	service.Handle(s.node, methodExec, service.StrictRole(sup.RoleOperator), func(_ context.Context, from sup.NodeName, q execRequest) (any, error) {
-		if err := s.admitConsole(q); err != nil {
-			return nil, err
-		}
-		return s.node.IssueTicket(from, func(carrier net.Conn) { s.serveConsole(context.Background(), carrier, from, q) })
-	})
+	service.Handle(s.node, methodExec, service.StrictRole(sup.RoleOperator),
+		func(_ context.Context, from sup.NodeName, q execRequest) (any, error) {
+			if err := s.admitConsole(q); err != nil {
+				return nil, err
+			}
+			return s.node.IssueTicket(from, func(carrier net.Conn) { s.serveConsole(context.Background(), carrier, from, q) })
+		})
 }
 
 // A Console is a program that starts when its client is served. The caller must call Serve or Close.

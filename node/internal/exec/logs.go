@@ -47,7 +47,9 @@ func (s *Service) findRun(ctx context.Context, k sup.Key, id uint64) (sup.Run, e
 		switch {
 		case run.ID != id:
 		case run.Attempts > 0 && len(run.LoggedAttempts()) == 0:
-			why = fmt.Sprintf("run %d began before `supnode cluster upgrade`, so its output cannot be selected; read the log on node %s", id, run.Node)
+			why = fmt.Sprintf(
+				"run %d began before `supnode cluster upgrade`, so its output cannot be selected; read the log on node %s",
+				id, run.Node)
 		default:
 			return run, nil
 		}
@@ -218,7 +220,10 @@ func (s logSource) Child(ctx context.Context, k sup.Key, stale bool) (childlog.R
 	if err != nil {
 		return childlog.Record{}, err
 	}
-	r := childlog.Record{Behavior: child.Behavior, Status: child.Status, Node: child.Node, Last: last, Inc: sup.IncarnationOf(child.Incarnation)}
+	r := childlog.Record{
+		Behavior: child.Behavior, Status: child.Status, Node: child.Node,
+		Last: last, Inc: sup.IncarnationOf(child.Incarnation),
+	}
 	if e := child.LastExit; e != nil {
 		r.Exit = string(e.Reason)
 		if e.Detail != "" {
@@ -252,7 +257,10 @@ func (s logSource) Read(ctx context.Context, at sup.NodeName, q guardian.LogRead
 		if errors.Is(err, context.DeadlineExceeded) {
 			why = "no response within " + callTimeout.String()
 		}
-		err = &sup.Problem{Code: sup.CodeNodeUnreachable, Node: at, Detail: fmt.Sprintf("the log of %s is on node %s, which does not answer: %s", q.Key, at, why)}
+		err = &sup.Problem{
+			Code: sup.CodeNodeUnreachable, Node: at,
+			Detail: fmt.Sprintf("the log of %s is on node %s, which does not answer: %s", q.Key, at, why),
+		}
 	}
 	return p, err
 }

@@ -56,7 +56,10 @@ type Service struct {
 
 // New returns a Service. restarts is how often the process has restarted in place.
 func New(h *service.Host, c Cluster, logs *guardian.Logs, dataDir string, restarts uint64) *Service {
-	s := &Service{node: h, cluster: c, logs: logs, peers: h.Peers, log: h.Log, restarts: restarts, consoles: make(chan struct{}, maxConsoles)}
+	s := &Service{
+		node: h, cluster: c, logs: logs, peers: h.Peers, log: h.Log, restarts: restarts,
+		consoles: make(chan struct{}, maxConsoles),
+	}
 	s.host.proc, s.host.dataDir = "/proc", dataDir
 	s.sampler = &sampler{trees: newTrees(), snapshot: func() []guardian.CommandSnapshot {
 		if r := s.runner.Load(); r != nil {
@@ -73,22 +76,27 @@ func (s *Service) Hooks() service.Hooks {
 }
 
 func (s *Service) serve() {
-	service.Handle(s.node, methodLogs, service.Role(sup.RoleOperator), func(ctx context.Context, _ sup.NodeName, q guardian.LogRead) (any, error) {
-		q.Wait = min(q.Wait, childlog.Wait)
-		return s.logs.Read(ctx, q)
-	})
-	service.Handle(s.node, methodListLogs, service.Role(sup.RoleOperator), func(_ context.Context, _ sup.NodeName, n sup.Name) ([]sup.Key, error) {
-		return guardian.ListLogs(s.logs, n, maxListedLogs), nil
-	})
-	service.Handle(s.node, methodFailedOutput, service.Role(sup.RoleOperator), func(_ context.Context, _ sup.NodeName, q failedOutputRequest) (string, error) {
-		return s.localFailedOutput(q), nil
-	})
-	service.Handle(s.node, methodSignal, service.Role(sup.RoleOperator), func(_ context.Context, _ sup.NodeName, q signalRequest) (any, error) {
-		return nil, s.signalLocal(q)
-	})
-	service.Handle(s.node, methodUsage, service.Role(sup.RoleViewer), func(_ context.Context, _ sup.NodeName, q sup.UsageQuery) (sup.Usage, error) {
-		return s.localUsage(q), nil
-	})
+	service.Handle(s.node, methodLogs, service.Role(sup.RoleOperator),
+		func(ctx context.Context, _ sup.NodeName, q guardian.LogRead) (any, error) {
+			q.Wait = min(q.Wait, childlog.Wait)
+			return s.logs.Read(ctx, q)
+		})
+	service.Handle(s.node, methodListLogs, service.Role(sup.RoleOperator),
+		func(_ context.Context, _ sup.NodeName, n sup.Name) ([]sup.Key, error) {
+			return guardian.ListLogs(s.logs, n, maxListedLogs), nil
+		})
+	service.Handle(s.node, methodFailedOutput, service.Role(sup.RoleOperator),
+		func(_ context.Context, _ sup.NodeName, q failedOutputRequest) (string, error) {
+			return s.localFailedOutput(q), nil
+		})
+	service.Handle(s.node, methodSignal, service.Role(sup.RoleOperator),
+		func(_ context.Context, _ sup.NodeName, q signalRequest) (any, error) {
+			return nil, s.signalLocal(q)
+		})
+	service.Handle(s.node, methodUsage, service.Role(sup.RoleViewer),
+		func(_ context.Context, _ sup.NodeName, q sup.UsageQuery) (sup.Usage, error) {
+			return s.localUsage(q), nil
+		})
 }
 
 // SetRunner gives the service access to the local commands.
@@ -98,7 +106,9 @@ func (s *Service) SetRunner(r *guardian.Runner) { s.runner.Store(r) }
 func (s *Service) Runner() *guardian.Runner { return s.runner.Load() }
 
 // Startable implements preflight.Runner.
-func (s *Service) Startable(ctx context.Context, commands [][]json.RawMessage, variables map[int][]string, supervisors map[int]sup.Name) (reasons []string, ok bool) {
+func (s *Service) Startable(
+	ctx context.Context, commands [][]json.RawMessage, variables map[int][]string, supervisors map[int]sup.Name,
+) (reasons []string, ok bool) {
 	if r := s.runner.Load(); r != nil {
 		return r.StartableWith(ctx, commands, variables, supervisors)
 	}

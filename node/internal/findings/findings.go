@@ -28,7 +28,9 @@ func Hooks(h *service.Host, leader Leader) service.Hooks {
 			return service.StateProblem(h, health.ServerDown, find).Find(ctx)
 		}},
 		service.StateProblem(h, health.AgentsOff, new(agentWatcher).find),
-		service.StateProblem(h, health.SingleServer, func(s *fsm.State) []service.Problem { return singleServer(s.ServerCount(), s.Nodes()) }),
+		service.StateProblem(h, health.SingleServer, func(s *fsm.State) []service.Problem {
+			return singleServer(s.ServerCount(), s.Nodes())
+		}),
 		service.StateProblem(h, health.Memory, func(s *fsm.State) []service.Problem { return memoryShortages(reservations(s)) }),
 		service.StateProblem(h, health.ServiceDown, shortfalls(fsm.NoneReady, "down")),
 		service.StateProblem(h, health.Disconnected, shortfalls(fsm.NoneReachable, "disconnected")),

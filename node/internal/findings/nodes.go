@@ -101,7 +101,8 @@ func memoryShortages(nodes []reservation) (found []service.Problem) {
 	}
 	if left := capacity - largest.capacity; left > 0 && reserved > left {
 		found = append(found, service.Problem{Detail: fmt.Sprintf(
-			"the cluster cannot absorb the loss of %s: %dMiB reserved, and the other nodes have %dMiB", largest.node, reserved>>20, left>>20)})
+			"the cluster cannot absorb the loss of %s: %dMiB reserved, and the other nodes have %dMiB",
+			largest.node, reserved>>20, left>>20)})
 	}
 	return found
 }

@@ -84,13 +84,15 @@ func excessKeys(state *fsm.State) []service.Problem {
 	var excess string
 	switch limit := state.Settings().RetentionLimit(); {
 	case bytes > limit:
-		excess = fmt.Sprintf("the keys of stopped and removed supervisors use %.1f MiB, more than retained_bytes (%s)", float64(bytes)/(1<<20), sup.Size(limit))
+		excess = fmt.Sprintf("the keys of stopped and removed supervisors use %.1f MiB, more than retained_bytes (%s)",
+			float64(bytes)/(1<<20), sup.Size(limit))
 	case stopped > fsm.MaxStopped:
 		excess = fmt.Sprintf("%d stopped supervisors have keys with saved state", stopped)
 	default:
 		return nil
 	}
-	detail := fmt.Sprintf("%s, and are never evicted; the largest is %s, and `supnode rm %[2]s` deletes everything at that path", excess, largest)
+	detail := fmt.Sprintf("%s, and are never evicted; the largest is %s, and `supnode rm %[2]s` deletes everything at that path",
+		excess, largest)
 	return []service.Problem{{Detail: detail}}
 }
 

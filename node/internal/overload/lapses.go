@@ -58,7 +58,9 @@ func (r Reading) Cause() string {
 		return fmt.Sprintf("%s, and its host was short of memory (pressure %.0f%%); "+
 			"find the largest command with `supnode top`, and set its limits.memory", late, r.Memory)
 	case r.Disk >= highDiskPressure:
-		return fmt.Sprintf("%s, and its host waited for a disk (pressure %.0f%%); reduce the load on that disk, or raise lease_ttl", late, r.Disk)
+		return fmt.Sprintf(
+			"%s, and its host waited for a disk (pressure %.0f%%); reduce the load on that disk, or raise lease_ttl",
+			late, r.Disk)
 	case r.CPU >= highCPUPressure:
 		return fmt.Sprintf("%s, and its host was short of CPU time (pressure %.0f%%); "+
 			"set limits.cpus for the busiest command, bound the work of a Go program, or raise lease_ttl", late, r.CPU)

@@ -17,5 +17,8 @@ func ChildCallError(k sup.Key, at sup.NodeName, err error, feature string) error
 		return &sup.Problem{Code: sup.CodeOlderNodes, Node: at, Reasons: []sup.NodeReason{{Node: at, Reason: "it runs an older supnode"}},
 			Detail: fmt.Sprintf("child %s runs on node %s, whose supnode version does not support %s: upgrade that node", k, at, feature)}
 	}
-	return &sup.Problem{Code: sup.CodeNodeUnreachable, Node: at, Detail: fmt.Sprintf("child %s runs on node %s, which does not answer: %s", k, at, err)}
+	return &sup.Problem{
+		Code: sup.CodeNodeUnreachable, Node: at,
+		Detail: fmt.Sprintf("child %s runs on node %s, which does not answer: %s", k, at, err),
+	}
 }

@@ -17,5 +17,8 @@ func NotACommand(k sup.Key, behavior, what string) *sup.Problem {
 	if behavior == "" {
 		is = "is a supervisor"
 	}
-	return &sup.Problem{Code: sup.CodeInvalidSpec, Child: k.Child, Detail: fmt.Sprintf("child %s %s: only a command (exec) %s", k, is, what)}
+	return &sup.Problem{
+		Code: sup.CodeInvalidSpec, Child: k.Child,
+		Detail: fmt.Sprintf("child %s %s: only a command (exec) %s", k, is, what),
+	}
 }

@@ -50,7 +50,8 @@ func (d *HangDetector) Overdue(s *fsm.State, cmd fsm.Command, now time.Time) *su
 			return nil
 		}
 		limit += longestStop(c)
-		text = fmt.Sprintf("child %s on node %s has not stopped within %s, even after it was killed; still waiting for it to exit", c.Key, c.Node, limit)
+		text = fmt.Sprintf("child %s on node %s has not stopped within %s, even after it was killed; still waiting for it to exit",
+			c.Key, c.Node, limit)
 	}
 	if now.Sub(d.since) < limit {
 		return nil
@@ -92,7 +93,9 @@ func waitsForNode(s *fsm.State, c *fsm.Child) *sup.Problem {
 		Detail: fmt.Sprintf("child %s may still be running on node %s, which is down; the request is committed and "+
 			"continues when %s. If the host is dead, run `supnode nodes release %s`", c.Key, c.Node, when, c.Node)}
 	if held := s.HeldReplica(c.Key.Supervisor); held != nil {
-		p.Detail += fmt.Sprintf(". Until then %s is left running, because no other replica would serve (--force accepts the outage)", held.Key)
+		p.Detail += fmt.Sprintf(
+			". Until then %s is left running, because no other replica would serve (--force accepts the outage)",
+			held.Key)
 	}
 	return p
 }

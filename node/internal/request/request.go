@@ -77,13 +77,28 @@ func Prepare(cmd fsm.Command) (fsm.Command, error) {
 		}
 	case cmd.RollingRestart != nil:
 		if d := cmd.RollingRestart.Healthy; d < 0 || d > sup.MaxMinHealthyTime {
-			errs = []sup.FieldError{{Location: "min_healthy_time", Message: fmt.Sprintf("%s is not between 0s and %s", d, sup.MaxMinHealthyTime)}}
+			errs = []sup.FieldError{
+				{
+					Location: "min_healthy_time", Message: fmt.Sprintf("%s is not between 0s and %s",
+						d, sup.MaxMinHealthyTime),
+				},
+			}
 		}
 	case cmd.PutSecret != nil && (cmd.PutSecret.Owner != "" || cmd.PutSecret.DryRun):
 		if put := cmd.PutSecret; put.Name != "" || !sup.ChildID(put.Owner).Valid() {
-			errs = []sup.FieldError{{Location: "name", Message: "a generated secret belongs to a top-level supervisor, and has no name of its own"}}
+			errs = []sup.FieldError{
+				{
+					Location: "name",
+					Message:  "a generated secret belongs to a top-level supervisor, and has no name of its own",
+				},
+			}
 		} else if len(put.Value) > sup.MaxSecret {
-			errs = []sup.FieldError{{Location: "value", Message: fmt.Sprintf("a secret may have %d bytes, not %d", sup.MaxSecret, len(put.Value))}}
+			errs = []sup.FieldError{
+				{
+					Location: "value", Message: fmt.Sprintf("a secret may have %d bytes, not %d",
+						sup.MaxSecret, len(put.Value)),
+				},
+			}
 		}
 	case cmd.PutSecret != nil:
 		if why := sup.WrongSecretName(cmd.PutSecret.Name); why != "" {
@@ -172,7 +187,8 @@ func checkSize(encoded []byte) error {
 		return nil
 	}
 	return &sup.Problem{Code: sup.CodePayloadTooLarge, Bound: MaxSize,
-		Detail: fmt.Sprintf("the request is %d bytes, over the limit of %d: split it, or store large data elsewhere", len(encoded), MaxSize)}
+		Detail: fmt.Sprintf("the request is %d bytes, over the limit of %d: split it, or store large data elsewhere",
+			len(encoded), MaxSize)}
 }
 
 // CheckDecodable rejects an encoded command that replicas could not decode, which happens when it

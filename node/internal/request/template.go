@@ -23,7 +23,8 @@ func CheckTemplate(cmd fsm.Command, view func(func(*fsm.State))) *sup.Problem {
 		k := cmd.Concerns()
 		_, _, retry := s.Outcome(cmd.Request.Key)
 		// An apply may replace the template before the request takes effect.
-		if rec := s.Supervisor(k.Supervisor); rec != nil && rec.Status == sup.StatusRunning && rec.Op == nil && !retry && s.Child(k) == nil {
+		if rec := s.Supervisor(k.Supervisor); rec != nil && rec.Status == sup.StatusRunning &&
+			rec.Op == nil && !retry && s.Child(k) == nil {
 			template = rec.Spec.ChildTemplate
 		}
 	})

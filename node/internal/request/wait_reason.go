@@ -23,7 +23,8 @@ func WaitReason(s *fsm.State, cmd fsm.Command) string {
 
 // unsettled reports whether c is starting or stopping.
 func unsettled(c *sup.ChildInfo) bool {
-	return c.Schedule == nil && c.Status != sup.StatusRunning && c.Status != sup.StatusExited && c.Status != sup.StatusPassive && c.Status != sup.StatusStopped
+	return c.Schedule == nil && c.Status != sup.StatusRunning && c.Status != sup.StatusExited &&
+		c.Status != sup.StatusPassive && c.Status != sup.StatusStopped
 }
 
 // firstUnsettled returns the child that blocks a supervisor, or nil. It prefers pending children,

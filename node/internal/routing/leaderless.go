@@ -117,8 +117,9 @@ func (r *Router) diagnose(ctx context.Context) (found diagnosis, foreign string)
 			findings = append(findings, fmt.Sprintf("%s is reachable and knows no leader either", s.Name))
 		case who.Leader == s.Name:
 			accepted = true
-			findings = append(findings, fmt.Sprintf("%s is the leader but cannot reach this node at %s: check rpc.advertise and the firewall",
-				s.Name, r.peers.Port.Advertise()))
+			findings = append(findings,
+				fmt.Sprintf("%s is the leader but cannot reach this node at %s: check rpc.advertise and the firewall",
+					s.Name, r.peers.Port.Advertise()))
 		default:
 			accepted = true
 			findings = append(findings, fmt.Sprintf("%s is reachable and follows %s", s.Name, who.Leader))

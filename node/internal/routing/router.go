@@ -172,7 +172,10 @@ func (r *Router) AtLeader(ctx context.Context, try func(context.Context, Target)
 			}
 		}
 		if r.Pauses.Since(lost) >= limit {
-			return &sup.Problem{Code: sup.CodeNoLeader, Node: r.peers.Name, Detail: fmt.Sprintf("no leader was reached in %s: %s", limit, r.Diagnosis())}
+			return &sup.Problem{
+				Code: sup.CodeNoLeader, Node: r.peers.Name,
+				Detail: fmt.Sprintf("no leader was reached in %s: %s", limit, r.Diagnosis()),
+			}
 		}
 		if err := r.life.Sleep(ctx, RetryInterval+r.jitter()); err != nil {
 			return err
@@ -202,7 +205,9 @@ const leaderCheckInterval = 500 * time.Millisecond
 // whileLeads returns a context that is canceled once a node other than name is leader, or once
 // abandon returns true. If that host failed silently, the connection would notice much later. The caller
 // must call release.
-func whileLeads(ctx context.Context, name sup.NodeName, leader func() sup.NodeName, abandon func() bool) (callCtx context.Context, release func()) {
+func whileLeads(
+	ctx context.Context, name sup.NodeName, leader func() sup.NodeName, abandon func() bool,
+) (callCtx context.Context, release func()) {
 	callCtx, cancel := context.WithCancel(ctx)
 	var timer *time.Timer
 	var mu sync.Mutex // guards timer until it is set

@@ -33,7 +33,9 @@ type LeaderMethod[Q, A any] struct {
 }
 
 // NewLeaderMethod returns a method whose handler runs on the leader. Other nodes can call it after Serve.
-func NewLeaderMethod[Q, A any](h *Host, name string, access Access, handler func(context.Context, Server, Q) (A, error)) *LeaderMethod[Q, A] {
+func NewLeaderMethod[Q, A any](
+	h *Host, name string, access Access, handler func(context.Context, Server, Q) (A, error),
+) *LeaderMethod[Q, A] {
 	m, caller := new(LeaderMethod[Q, A]), &leaderCaller{host: h}
 	m.Serve = func() {
 		register(h, Method{Name: name, Access: access, AtLeader: true}, func(ctx context.Context, _ sup.NodeName, q Q) (A, error) {
@@ -83,7 +85,8 @@ type leaderCaller struct {
 func (c *leaderCaller) explain(at routing.Target, err error) error {
 	if c.subject != "" && peers.IsUnsupported(err) && !c.since.In(c.host.Version()) {
 		return &sup.Problem{Code: sup.CodeOlderNodes, Node: at.Name, Detail: fmt.Sprintf(
-			"the leader %s does not support %s: install this version of supnode on every node, run `supnode cluster upgrade`, then retry", at.Name, c.subject)}
+			"the leader %s does not support %s: install this version of supnode on every node, run `supnode cluster upgrade`, then retry",
+			at.Name, c.subject)}
 	}
 	return err
 }

@@ -32,7 +32,8 @@ var Rules = func() map[string]Rule {
 	}
 	const s = "services.*."
 
-	add(Converted, "", "name include services services.* jobs networks networks.* volumes volumes.* secrets secrets.* configs configs.*", "")
+	add(Converted, "",
+		"name include services services.* jobs networks networks.* volumes volumes.* secrets secrets.* configs configs.*", "")
 	add(Converted, "include.", "path env_file project_directory", "")
 	add(Cosmetic, "", "version", "it is obsolete")
 	add(Refused, "", "models", "there is no model runner")
@@ -58,7 +59,8 @@ var Rules = func() map[string]Rule {
 	add(Refused, s, "pid ipc uts cgroup cgroup_parent", "containers cannot share or choose namespaces and cgroups")
 	add(Refused, s, "sysctls", "kernel parameters cannot be set for a container")
 	add(Refused, s, "ulimits.*", "only nofile can be set; set other limits in the nodes' containers.conf")
-	add(Refused, s, "cpu_count cpu_percent cpu_quota cpu_period cpu_rt_period cpu_rt_runtime cpuset blkio_config oom_kill_disable storage_opt",
+	add(Refused, s,
+		"cpu_count cpu_percent cpu_quota cpu_period cpu_rt_period cpu_rt_runtime cpuset blkio_config oom_kill_disable storage_opt",
 		"the only limits are cpus, mem_limit and pids_limit")
 	add(Refused, s, "dns dns_opt dns_search domainname extra_hosts", "containers use the node's resolver and the names of their siblings")
 	add(Refused, s, "external_links", "projects are isolated from each other; publish a port instead")
@@ -78,9 +80,11 @@ var Rules = func() map[string]Rule {
 
 	add(Converted, s+"volumes.", "type source target read_only bind bind.create_host_path volume tmpfs tmpfs.size tmpfs.mode", "")
 	add(Cosmetic, s+"volumes.", "consistency bind.selinux volume.labels", "it has no effect on the nodes")
-	add(Refused, s+"volumes.", "bind.propagation bind.recursive volume.nocopy volume.subpath image", "mounts have no options other than read_only")
+	add(Refused, s+"volumes.", "bind.propagation bind.recursive volume.nocopy volume.subpath image",
+		"mounts have no options other than read_only")
 	add(Converted, "volumes.*.", "name driver external external.name", "")
-	add(Refused, "volumes.*.", "driver_opts", "a volume is a directory on one node; mount shared storage on the nodes and use its absolute path")
+	add(Refused, "volumes.*.", "driver_opts",
+		"a volume is a directory on one node; mount shared storage on the nodes and use its absolute path")
 	add(Cosmetic, "", "volumes.*.labels secrets.*.labels configs.*.labels", "nothing reads labels")
 
 	for _, files := range []string{"secrets.", "configs."} {

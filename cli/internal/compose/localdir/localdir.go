@@ -11,7 +11,8 @@ import (
 )
 
 // placeholder matches the files that only keep a directory in a repository, or describe it.
-var placeholder = regexp.MustCompile(`(?i)^(\.(git-?|hg)?keep(me)?|\.?placeholder|\.empty|\.git(ignore|attributes)|\.DS_Store|readme(\.(md|txt|rst))?)$`)
+var placeholder = regexp.MustCompile(
+	`(?i)^(\.(git-?|hg)?keep(me)?|\.?placeholder|\.empty|\.git(ignore|attributes)|\.DS_Store|readme(\.(md|txt|rst))?)$`)
 
 // IsPlaceholder reports whether a path names such a file.
 func IsPlaceholder(name string) bool { return placeholder.MatchString(filepath.Base(name)) }

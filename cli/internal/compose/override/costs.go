@@ -22,7 +22,10 @@ var costs = []struct{ words, text string }{
 	{"ipv4_address ipv6_address mac_address", "%s has no fixed address, so its clients must use its name."},
 	{"external_links", "%s cannot reach the containers of other projects, except at their published ports."},
 	{"pre_start post_start pre_stop", "This hook of %s does not run."},
-	{"cpu_count cpu_percent cpu_quota cpu_period cpuset blkio_config storage_opt", "%s runs without this limit, and can slow down other services."},
+	{
+		"cpu_count cpu_percent cpu_quota cpu_period cpuset blkio_config storage_opt",
+		"%s runs without this limit, and can slow down other services.",
+	},
 	{"ulimits", "%s gets the node's default for this limit."},
 	{"volumes_from", "%s does not see the other container's data, and what it writes at those paths can be lost at each start."},
 	{"nocopy", "A new volume of %s begins with the image's files at its path, instead of empty."},

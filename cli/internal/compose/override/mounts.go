@@ -21,8 +21,9 @@ import (
 
 var (
 	// ofTheHost matches the paths that describe a host, so that a copy would be of no use.
-	ofTheHost = regexp.MustCompile(`^/(|etc|usr|var/log|var/lib/docker(/containers|/volumes)?|etc/(passwd|group|hosts|hostname|machine-id|os-release)|` +
-		`(proc|sys|dev|run|var/run|lib|lib64|bin|sbin|usr/(lib|bin|share/zoneinfo)|etc/ssl/certs)(/.*)?|.*\.sock)$`)
+	ofTheHost = regexp.MustCompile(
+		`^/(|etc|usr|var/log|var/lib/docker(/containers|/volumes)?|etc/(passwd|group|hosts|hostname|machine-id|os-release)|` +
+			`(proc|sys|dev|run|var/run|lib|lib64|bin|sbin|usr/(lib|bin|share/zoneinfo)|etc/ssl/certs)(/.*)?|.*\.sock)$`)
 	notInName = regexp.MustCompile(`[^A-Za-z0-9_]+`)
 )
 
@@ -56,19 +57,23 @@ func (p *proposal) replaceMount(c cause.Cause) {
 		p.removeMount(c.Service, v).say("%s does not see the host's %s.", c.Name, source)
 	case isFile, isMissing && c.Replicated:
 		n := p.removeMount(c.Service, v).say("%s runs without %s, and so without the settings, protections or data in it. "+
-			"What it writes to %s is lost at each start. To upload it instead, put it into the project and add:", c.Name, v.Source, v.Target)
+			"What it writes to %s is lost at each start. To upload it instead, put it into the project and add:",
+			c.Name, v.Source, v.Target)
 		n.say("  - %s", quote("./"+path.Base(source)+":"+v.Target+":ro"))
 	case isMissing:
 		p.mountVolume(c.Service, v, source).say("%s does not exist, so %s gets a new volume, which has only the image's files. "+
-			"Files that you put there later are not deployed, and a mount of a directory above it does not show the volume.", v.Source, c.Name)
+			"Files that you put there later are not deployed, and a mount of a directory above it does not show the volume.",
+			v.Source, c.Name)
 	default:
-		n := p.mountVolume(c.Service, v, source).say("The data in %s stays behind: the volume starts empty, and no other path shows its files. "+
+		n := p.mountVolume(c.Service, v,
+			source).say("The data in %s stays behind: the volume starts empty, and no other path shows its files. "+
 			"Later changes on the host, such as renewed certificates, do not reach it. "+
 			"To import the data, stop its users and run this before the first apply:", v.Source)
 		n.say("  sudo tar -cC %s . | %s", quotePath(source), p.importCommand(p.volumes[source]))
 	}
 	if path.IsAbs(v.Source) {
-		p.root.at(c.Section).say("To keep a host path instead, create it on the nodes, allow it in exec.containers.volumes, and write its mount as before.")
+		p.root.at(c.Section).say(
+			"To keep a host path instead, create it on the nodes, allow it in exec.containers.volumes, and write its mount as before.")
 	}
 }
 
@@ -133,7 +138,8 @@ func (p *proposal) repeatMounts(s cause.Service) *node {
 
 // formatMount uses the short syntax if that says everything.
 func formatMount(v types.ServiceVolumeConfig) string {
-	isPlainBind := v.Type == types.VolumeTypeBind && strings.IndexAny(v.Source, "./~") == 0 && (v.Bind == nil || bool(v.Bind.CreateHostPath))
+	isPlainBind := v.Type == types.VolumeTypeBind && strings.IndexAny(v.Source, "./~") == 0 &&
+		(v.Bind == nil || bool(v.Bind.CreateHostPath))
 	isPlainVolume := v.Type == types.VolumeTypeVolume && len(v.Source) > 1 && (v.Volume == nil || v.Volume.Subpath == "")
 	switch {
 	case !isPlainBind && !isPlainVolume, strings.ContainsAny(v.Source+v.Target, ":\x00"):

@@ -109,7 +109,8 @@ func (p *proposal) introduce(o compose.Options, remaining yamlfile.Errors, expec
 	}
 	for _, v := range expected {
 		if !slices.Contains(p.known.Volumes, v.Name) && !p.known.NewVolumes {
-			p.root.say("These volumes need their data, unless the cluster has them or you pass --new-volumes:").say("  %s", v.Missing.Message)
+			p.root.say("These volumes need their data, unless the cluster has them or you pass --new-volumes:").say("  %s",
+				v.Missing.Message)
 		}
 	}
 }
@@ -139,7 +140,8 @@ func (p *proposal) remedy(c cause.Cause) {
 			say("The services have no addresses of their own on %s. Other machines reach only their ports and routes.", c.Subject)
 	case cause.NetworkMode:
 		s.at("network_mode").set("bridge").say("Isolation is weaker: instead of %s, %s gets its own address in the project's network. "+
-			"It reaches the internet directly, even if it used a VPN, and shares no localhost or ports with another container.", c.Subject, c.Name)
+			"It reaches the internet directly, even if it used a VPN, and shares no localhost or ports with another container.",
+			c.Subject, c.Name)
 	case cause.VolumeDriver:
 		p.explainLocalVolume(p.root.at("volumes", c.Subject, "driver").set("local"), c.Subject)
 	case cause.Mount:

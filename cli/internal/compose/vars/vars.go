@@ -57,7 +57,9 @@ func Read(file, format string, scopes ...types.Mapping) (map[string]string, erro
 	}), lookup)
 	for _, key := range slices.Sorted(maps.Keys(marked)) {
 		if strings.Count(marked[key], "\uE000") > strings.Count(marked[key], "-\uE000}") { // the latter are quoted
-			return nil, fmt.Errorf("%s: the value of %s refers to a variable that is not set; set that, or put the value in single quotes", file, key)
+			return nil,
+				fmt.Errorf(
+					"%s: the value of %s refers to a variable that is not set; set that, or put the value in single quotes", file, key)
 		}
 	}
 	return values, nil

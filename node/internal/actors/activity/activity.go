@@ -28,7 +28,8 @@ const (
 var (
 	labels      = []string{"behavior"}
 	descQueued  = prometheus.NewDesc("supnode_actor_mailbox_messages", "Messages that wait in the mailboxes of local actors.", labels, nil)
-	descDeepest = prometheus.NewDesc("supnode_actor_mailbox_max_messages", "Messages that wait in the fullest mailbox of a local actor.", labels, nil)
+	descDeepest = prometheus.NewDesc("supnode_actor_mailbox_max_messages",
+		"Messages that wait in the fullest mailbox of a local actor.", labels, nil)
 )
 
 type observer struct {
@@ -90,7 +91,8 @@ func fullCheckpoints(state *fsm.State) (found []service.Problem) {
 		total, large := state.CheckpointUsage(rec.Name, fsm.MaxCheckpoint/100*fullPercent)
 		if percent := total / (fsm.MaxCheckpoints / 100); percent >= fullPercent {
 			found = append(found, service.WorkloadProblem(rec.Name, "the checkpoints of %s use %d%% of their limit of %d MiB; "+
-				"delete finished keys, or divide the keys among several supervisors", rec.Name, percent, fsm.MaxCheckpoints>>20).About(string(rec.Name)))
+				"delete finished keys, or divide the keys among several supervisors",
+				rec.Name, percent, fsm.MaxCheckpoints>>20).About(string(rec.Name)))
 		}
 		if large != nil {
 			found = append(found, service.WorkloadProblem(rec.Name, "the checkpoint of %s uses at least %d%% of its limit of %d KiB; "+

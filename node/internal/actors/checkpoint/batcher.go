@@ -106,7 +106,9 @@ func (b *Batcher) nextBatch(ctx context.Context) (all []write) {
 func (b *Batcher) Save(ctx context.Context, c fsm.Checkpoint) error {
 	if size := len(c.State) + len(c.Alarms.Bytes()); size > fsm.MaxCheckpoint {
 		return &sup.Problem{Code: sup.CodePayloadTooLarge, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Bound: fsm.MaxCheckpoint,
-			Detail: fmt.Sprintf("the checkpoint of %s is %d bytes, over the limit of %d: store large data elsewhere and checkpoint a reference", c.Key, size, fsm.MaxCheckpoint)}
+			Detail: fmt.Sprintf(
+				"the checkpoint of %s is %d bytes, over the limit of %d: store large data elsewhere and checkpoint a reference",
+				c.Key, size, fsm.MaxCheckpoint)}
 	}
 	if c.Inc.IsZero() || c.Delete { // an older leader would reject a whole batch for a deletion
 		return b.commit(ctx, []fsm.Checkpoint{c})[0]

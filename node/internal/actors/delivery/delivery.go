@@ -60,7 +60,11 @@ func (s *Service) start(f func()) error {
 	case s.closed:
 		return sup.ShuttingDown("")
 	case s.count >= maxDeliveries:
-		return &sup.Problem{Code: sup.CodeBusy, Bound: maxDeliveries, Detail: fmt.Sprintf("this node is already delivering %d messages with an idempotency key; try again later", maxDeliveries)}
+		return &sup.Problem{
+			Code: sup.CodeBusy, Bound: maxDeliveries,
+			Detail: fmt.Sprintf("this node is already delivering %d messages with an idempotency key; try again later",
+				maxDeliveries),
+		}
 	}
 	s.count++
 	s.tasks.Go(func() {
@@ -175,7 +179,8 @@ func (s *Service) Once(ctx context.Context, m Message, key string, send Sender) 
 	case c := <-results:
 		return c.reply, c.err
 	case <-ctx.Done():
-		return nil, request.OutcomeUnknown(m.Key, "the request ended before the outcome was known; retry with the same Idempotency-Key to get it")
+		return nil, request.OutcomeUnknown(m.Key,
+			"the request ended before the outcome was known; retry with the same Idempotency-Key to get it")
 	}
 }
 
@@ -213,7 +218,8 @@ func (s *Service) deliver(life, client context.Context, claim fsm.Command, send 
 	}
 	d.Outcome = outcomeOf(reply, err)
 	kept := s.record(life, d, func() {
-		answer(nil, request.OutcomeUnknown(claim.Deliver.Key, "the message was delivered, but no leader was reached to record the outcome; retry with the same Idempotency-Key"))
+		answer(nil, request.OutcomeUnknown(claim.Deliver.Key,
+			"the message was delivered, but no leader was reached to record the outcome; retry with the same Idempotency-Key"))
 	})
 	if kept != nil && kept.Problem != nil {
 		reply, err = nil, kept.Problem
@@ -277,8 +283,9 @@ func replyOf(k sup.Key, o fsm.Outcome) (json.RawMessage, error) {
 	case o.Problem != nil:
 		return nil, o.Problem
 	case o.Unkept > 0:
-		return nil, request.OutcomeUnknown(k, fmt.Sprintf("the call completed, but its reply of %d bytes was not kept: the limits are %d bytes per reply and %d in total",
-			o.Unkept, fsm.MaxReply, fsm.MaxReplies))
+		return nil, request.OutcomeUnknown(k,
+			fmt.Sprintf("the call completed, but its reply of %d bytes was not kept: the limits are %d bytes per reply and %d in total",
+				o.Unkept, fsm.MaxReply, fsm.MaxReplies))
 	}
 	return o.Reply, nil
 }

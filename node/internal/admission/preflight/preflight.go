@@ -71,7 +71,9 @@ func (c *Checker) CheckLocal(ctx context.Context, q Request) (r Reply, err error
 		}
 		for _, variable := range q.Secrets[i] {
 			if glob := c.forbids(variable); glob != "" && r.Wrong[i] == "" {
-				r.Wrong[i] = fmt.Sprintf("secrets sets the variable %s, which this node forbids (exec.deny_env: %s); remove it", variable, glob)
+				r.Wrong[i] = fmt.Sprintf(
+					"secrets sets the variable %s, which this node forbids (exec.deny_env: %s); remove it",
+					variable, glob)
 			}
 		}
 	}
@@ -223,15 +225,18 @@ func evaluate(st fsm.Start, replies func(sup.NodeName) (why string, known bool))
 	}
 	switch {
 	case len(wrong) == len(st.Nodes):
-		return &sup.Problem{Code: sup.CodeNoAvailableNode, Supervisor: st.Key.Supervisor, Child: st.Key.Child, Reasons: append(wrong, st.Why...),
+		return &sup.Problem{Code: sup.CodeNoAvailableNode, Supervisor: st.Key.Supervisor,
+			Child: st.Key.Child, Reasons: append(wrong, st.Why...),
 			Detail: fmt.Sprintf("child %s cannot start: %s", st.Key, FormatReasons(wrong))}, ""
 	case len(wrong)+len(silent) == len(st.Nodes):
-		warning = fmt.Sprintf("cannot check whether child %s can start: %s did not answer within %s", st.Key, strings.Join(silent, ", "), timeout)
+		warning = fmt.Sprintf("cannot check whether child %s can start: %s did not answer within %s",
+			st.Key, strings.Join(silent, ", "), timeout)
 		if len(wrong) > 0 {
 			warning += "; " + FormatReasons(wrong)
 		}
 	case len(wrong) > 0:
-		warning = fmt.Sprintf("child %s cannot start on every eligible node: %s; the other nodes will be tried", st.Key, FormatReasons(wrong))
+		warning = fmt.Sprintf("child %s cannot start on every eligible node: %s; the other nodes will be tried",
+			st.Key, FormatReasons(wrong))
 	}
 	return nil, warning
 }
@@ -242,7 +247,8 @@ func noEligibleNode(st fsm.Start) *sup.Problem {
 			Detail: fmt.Sprintf("no node can take child %s: %s%s", st.Key, joinReasons(st.Why, "%s"), orphanRemedy(st.Why))}
 	}
 	return &sup.Problem{Code: sup.CodeBehaviorNotFound, Supervisor: st.Key.Supervisor, Child: st.Key.Child, Behavior: st.Spec.Behavior,
-		Detail: fmt.Sprintf("child %s cannot start: no node has behavior %q: %s", st.Key, st.Spec.Behavior, sup.WhereIsBehavior(st.Spec.Behavior))}
+		Detail: fmt.Sprintf("child %s cannot start: no node has behavior %q: %s",
+			st.Key, st.Spec.Behavior, sup.WhereIsBehavior(st.Spec.Behavior))}
 }
 
 // orphanRemedy returns the advice for a child that a copy on a lost host keeps from starting, or "". The reason
@@ -283,7 +289,10 @@ func joinReasons(reasons []sup.NodeReason, shared string) string {
 
 // Runner checks commands on the local node.
 type Runner interface {
-	Startable(ctx context.Context, commands [][]json.RawMessage, secretVariables map[int][]string, supervisors map[int]sup.Name) (reasons []string, ok bool)
+	Startable(
+		ctx context.Context, commands [][]json.RawMessage, secretVariables map[int][]string,
+		supervisors map[int]sup.Name,
+	) (reasons []string, ok bool)
 }
 
 // Checker runs preflight checks.

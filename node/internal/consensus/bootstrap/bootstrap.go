@@ -85,7 +85,8 @@ func (b *Bootstrapper) CheckServers(req peers.WhoRequest) *sup.Problem {
 		return nil
 	}
 	return &sup.Problem{Code: sup.CodeInvalidSpec, Node: b.peers.Name, Detail: fmt.Sprintf(
-		"cluster.servers has %v in the file of node %s and %v in that of node %s: it must be the same on every node", req.Servers, req.Node, own, b.peers.Name)}
+		"cluster.servers has %v in the file of node %s and %v in that of node %s: it must be the same on every node",
+		req.Servers, req.Node, own, b.peers.Name)}
 }
 
 // Done reports whether Finish has been called.
@@ -126,7 +127,8 @@ func (b *Bootstrapper) Run(ctx context.Context) (*Decision, error) {
 	if len(b.cfg.Servers) == 1 {
 		return &Decision{Founders: Founders{b.peers.Name: b.disk}}, nil
 	}
-	b.log.Info("data_dir is empty; bootstrap requires all servers to be running", "servers", peers.Names(b.cfg.Servers), "data_dir", b.cfg.DataDir)
+	b.log.Info("data_dir is empty; bootstrap requires all servers to be running",
+		"servers", peers.Names(b.cfg.Servers), "data_dir", b.cfg.DataDir)
 	var reported string
 	pause := minRetry
 	for next := time.Now().Add(logInterval / 2); ; pause = min(pause*5/4, MaxRetry) {

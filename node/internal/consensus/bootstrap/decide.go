@@ -64,7 +64,10 @@ func decide(c Config, id string, answers map[sup.NodeName]answer) (_ *Decision, 
 		case a.Not != "":
 			waitFor(s, a.Not)
 		case !a.Who.New:
-			waitFor(s, fmt.Sprintf("it belongs to an existing cluster; waiting for the leader to determine whether node %s is new or has lost its data_dir", c.Name))
+			waitFor(s,
+				fmt.Sprintf(
+					"it belongs to an existing cluster; waiting for the leader to determine whether node %s is new or has lost its data_dir",
+					c.Name))
 		default:
 			all[s.Name] = a.ID
 		}

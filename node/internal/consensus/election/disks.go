@@ -55,11 +55,12 @@ func timeWrite(ctx context.Context, limit time.Duration, write func(context.Cont
 // checkDisks returns nil once this server and enough others for a majority have completed a write in time.
 // An election that fails or outlasts the leases would depose a leader that still renews leases (L6).
 func (m *Manager) checkDisks(ctx context.Context) error {
-	return awaitMajority(ctx, m.peers.ID(), m.replica.VoterIDs(), "completed a disk write in time", func(ctx context.Context, id raft.ServerID) error {
-		if id == m.peers.ID() {
-			return m.checkDisk(ctx)
-		}
-		s := m.peers.Server(rpc.NodeOf(id))
-		return m.peers.Port.Call(ctx, s.Addr, s.Name, MethodWrite, WriteRequest{Server: id}, nil)
-	})
+	return awaitMajority(ctx, m.peers.ID(), m.replica.VoterIDs(), "completed a disk write in time",
+		func(ctx context.Context, id raft.ServerID) error {
+			if id == m.peers.ID() {
+				return m.checkDisk(ctx)
+			}
+			s := m.peers.Server(rpc.NodeOf(id))
+			return m.peers.Port.Call(ctx, s.Addr, s.Name, MethodWrite, WriteRequest{Server: id}, nil)
+		})
 }

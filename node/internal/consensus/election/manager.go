@@ -189,7 +189,11 @@ func (m *Manager) leadWatched(ctx context.Context) error {
 	defer watch.Wait()
 	defer end(nil)
 	watch.Go(func() {
-		w := logWatch{period: func() time.Duration { return m.peers.Stall() / stallSamples }, sample: m.sampleLog, handOver: m.transferStalled}
+		w := logWatch{
+			period: func() time.Duration {
+				return m.peers.Stall() / stallSamples
+			}, sample: m.sampleLog, handOver: m.transferStalled,
+		}
 		if w.run(ctx) {
 			end(errReplaced)
 		}
@@ -227,7 +231,10 @@ const stepDownStalls = 6
 func (m *Manager) leadOnce(ctx context.Context) error {
 	term := m.replica.Raft.CurrentTerm()
 	m.awaitStoredBootstrap(ctx)
-	establish := fsm.Entry{Term: term, Wall: time.Now().UnixNano(), Commands: []fsm.Command{{Establish: &fsm.Establish{Term: term, Leader: m.peers.Name}}}}
+	establish := fsm.Entry{
+		Term: term, Wall: time.Now().UnixNano(),
+		Commands: []fsm.Command{{Establish: &fsm.Establish{Term: term, Leader: m.peers.Name}}},
+	}
 	var version int
 	var isNew bool
 	m.replica.FSM.View(func(s *fsm.State) {

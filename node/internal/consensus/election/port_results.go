@@ -114,7 +114,8 @@ func (f Fault) Detail() string {
 	case CannotDial:
 		return fmt.Sprintf("it is running, but cannot open a new connection to any other server (%s)", f.Failure)
 	case LinkBlocked:
-		return fmt.Sprintf("%s cannot open a new connection to %s (%s); the firewall of either host can be the cause", f.From, f.Server, f.Failure)
+		return fmt.Sprintf("%s cannot open a new connection to %s (%s); the firewall of either host can be the cause",
+			f.From, f.Server, f.Failure)
 	}
 	return fmt.Sprintf("it is running, but %s cannot open a new connection to it (%s); a firewall is the likely cause", f.From, f.Failure)
 }

@@ -42,8 +42,9 @@ func (m *Manager) Apply(ctx context.Context, c Change) (err error) {
 		return m.router.NotLeader()
 	}
 	if !feature.RecordedServers.In(m.replica.Version()) {
-		return &sup.Problem{Code: sup.CodeOlderNodes, Detail: "changing servers requires cluster version 2: install this version of supnode on every node, " +
-			"run `supnode cluster upgrade`, then retry"}
+		return &sup.Problem{Code: sup.CodeOlderNodes,
+			Detail: "changing servers requires cluster version 2: install this version of supnode on every node, " +
+				"run `supnode cluster upgrade`, then retry"}
 	}
 	ctx, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx))
 	defer cancel()
@@ -67,7 +68,9 @@ func (m *Manager) entriesOf(name sup.NodeName) []raft.Server {
 func (m *Manager) add(ctx context.Context, name sup.NodeName) error {
 	if entries := m.entriesOf(name); len(entries) > 0 {
 		if m.unknown.emptyAddr(name) != "" {
-			return inUse(name, fmt.Sprintf("%s is already a server but has an empty data_dir: run `supnode servers replace %s`", name, name))
+			return inUse(name,
+				fmt.Sprintf("%s is already a server but has an empty data_dir: run `supnode servers replace %s`",
+					name, name))
 		}
 		return nil
 	}
@@ -81,7 +84,10 @@ func (m *Manager) replace(ctx context.Context, name sup.NodeName) error {
 		return m.admit(ctx, name)
 	}
 	if len(entries) == 0 {
-		return &sup.Problem{Code: sup.CodeNodeNotFound, Node: name, Detail: fmt.Sprintf("%s is not a server: run `supnode servers add %s` to add it", name, name)}
+		return &sup.Problem{
+			Code: sup.CodeNodeNotFound, Node: name,
+			Detail: fmt.Sprintf("%s is not a server: run `supnode servers add %s` to add it", name, name),
+		}
 	}
 	for _, s := range m.checkLogs(ctx) {
 		if s.ID == entries[0].ID && s.Not == "" {
@@ -145,7 +151,9 @@ func (m *Manager) find(ctx context.Context, name sup.NodeName) (reply JoinReply,
 			if live {
 				why = fmt.Sprintf("it does not answer: %s", peers.Describe(err))
 			}
-			return reply, &sup.Problem{Code: sup.CodeNodeUnreachable, Node: name, Detail: fmt.Sprintf("cannot add server %s: %s", name, why)}
+			return reply, &sup.Problem{
+				Code: sup.CodeNodeUnreachable, Node: name, Detail: fmt.Sprintf("cannot add server %s: %s", name, why),
+			}
 		}
 	}
 }

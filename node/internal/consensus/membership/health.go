@@ -61,7 +61,8 @@ func updateHealth(info sup.ServerInfo, s probeResult, had, has uint64, at time.T
 		info.Why = fmt.Sprintf("its log is %s behind", textutil.Count(info.Behind, "entry", "entries"))
 	}
 	if s.Writing >= HealthInterval {
-		info.Why = strings.TrimSuffix(fmt.Sprintf("its disk has been stalled for %s, and %s", s.Writing.Round(time.Second), info.Why), ", and ")
+		info.Why = strings.TrimSuffix(fmt.Sprintf("its disk has been stalled for %s, and %s",
+			s.Writing.Round(time.Second), info.Why), ", and ")
 	}
 	return info
 }
@@ -76,7 +77,8 @@ func describeSlowDisk(write time.Duration, l fsm.Lease) string {
 	if ttl := leaseForWrite(2 * write); ttl <= fsm.MaxLeaseTTL {
 		advice += fmt.Sprintf(" or run `supnode cluster set lease_ttl=%s`", sup.Of(ttl))
 	}
-	return fmt.Sprintf("its disk is slow (a write takes %s), so a leader failure can stop children: %s", write.Round(time.Millisecond), advice)
+	return fmt.Sprintf("its disk is slow (a write takes %s), so a leader failure can stop children: %s",
+		write.Round(time.Millisecond), advice)
 }
 
 // leaseForWrite returns the shortest TTL in whole seconds whose election.MaxWrite is at least write.
@@ -149,7 +151,8 @@ func (m *Manager) probe(ctx context.Context, info sup.ServerInfo) (s probeResult
 		s.WriteTime = m.replica.Store.WriteTime()
 		return s
 	}
-	err := m.peers.Call(ctx, peers.Server{Name: info.Name, Addr: info.Addr}, peers.MethodWho, peers.WhoRequest{Node: m.peers.Name}, &s.WhoReply)
+	err := m.peers.Call(ctx, peers.Server{Name: info.Name, Addr: info.Addr},
+		peers.MethodWho, peers.WhoRequest{Node: m.peers.Name}, &s.WhoReply)
 	switch {
 	case err != nil:
 		s.failure = peers.Describe(err)
@@ -207,7 +210,8 @@ func (m *Manager) ElectionTimeouts(ctx context.Context, l fsm.Lease) (longest ti
 			}
 			name := rpc.NodeOf(s.ID)
 			for range 3 { // a busy server may miss a deadline
-				errs[i] = m.peers.Call(ctx, peers.Server{Name: name, Addr: m.peers.Book.Addr(name)}, peers.MethodWho, peers.WhoRequest{Node: m.peers.Name}, &replies[i])
+				errs[i] = m.peers.Call(ctx, peers.Server{Name: name, Addr: m.peers.Book.Addr(name)},
+					peers.MethodWho, peers.WhoRequest{Node: m.peers.Name}, &replies[i])
 				if errs[i] == nil || ctx.Err() != nil {
 					return
 				}

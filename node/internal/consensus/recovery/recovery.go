@@ -78,7 +78,8 @@ func (t *Tracker) CheckStart(ctx context.Context, disk raft.StableStore) error {
 		return err
 	}
 	t.peers.Port.SetCluster(r.Cluster)
-	t.log.Warn("starting as the only server of a recovered cluster; children start after all previous leases expire", "cluster", r.Cluster, "previous", r.Former)
+	t.log.Warn("starting as the only server of a recovered cluster; children start after all previous leases expire",
+		"cluster", r.Cluster, "previous", r.Former)
 	return replica.Save(disk, RecordKey, Record{})
 }
 

@@ -44,9 +44,12 @@ func (r *Replay) Run(ctx context.Context, log raft.LogStore) error {
 	case err != nil:
 		return err
 	case r.Before > max(last, r.Index):
-		return fmt.Errorf("cannot recover before entry %d: the log ends at entry %d; use a server that has logged the failure", r.Before, max(last, r.Index))
+		return fmt.Errorf("cannot recover before entry %d: the log ends at entry %d; use a server that has logged the failure",
+			r.Before, max(last, r.Index))
 	case r.Before != 0 && r.Before <= r.Index:
-		return fmt.Errorf("cannot recover before entry %d: the snapshot already includes entry %d; restore an older snapshot with --from instead", r.Before, r.Index)
+		return fmt.Errorf(
+			"cannot recover before entry %d: the snapshot already includes entry %d; restore an older snapshot with --from instead",
+			r.Before, r.Index)
 	}
 	if r.Warn != nil {
 		var watcher sync.WaitGroup
@@ -103,7 +106,8 @@ func (r *Replay) apply(ctx context.Context, entry *raft.Log) error {
 }
 
 func (r *Replay) warnOfStall(entry *raft.Log, elapsed time.Duration) {
-	r.Warn(fmt.Sprintf("entry %d (%s) has been replaying for %s; if it does not finish, interrupt this command and repeat it with --before %[1]d",
+	r.Warn(fmt.Sprintf(
+		"entry %d (%s) has been replaying for %s; if it does not finish, interrupt this command and repeat it with --before %[1]d",
 		entry.Index, replica.DescribeEntry(entry), elapsed))
 }
 

@@ -170,7 +170,9 @@ func (t *followerTransport) lacksLost(term, index uint64) bool {
 var errLostEntries = errors.New("this server cannot lead until it has received its discarded entries again")
 
 // RequestPreVote implements raft.WithPreVote.
-func (t *followerTransport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+func (t *followerTransport) RequestPreVote(
+	id raft.ServerID, addr raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
+) error {
 	if t.lacksLost(req.LastLogTerm, req.LastLogIndex) {
 		return errLostEntries
 	}
@@ -183,7 +185,9 @@ func (t *followerTransport) RequestPreVote(id raft.ServerID, addr raft.ServerAdd
 }
 
 // RequestVote implements raft.Transport.
-func (t *followerTransport) RequestVote(id raft.ServerID, addr raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+func (t *followerTransport) RequestVote(
+	id raft.ServerID, addr raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
+) error {
 	if t.lacksLost(req.LastLogTerm, req.LastLogIndex) {
 		return errLostEntries
 	}

@@ -51,7 +51,9 @@ func (t *lateHeartbeatTransport) noteSize(s *fsm.State) {
 }
 
 // AppendEntries implements raft.Transport.
-func (t *lateHeartbeatTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t *lateHeartbeatTransport) AppendEntries(
+	id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
 	if !isHeartbeat(req) || !t.large.Load() {
 		return t.transport.AppendEntries(id, addr, req, resp)
 	}
@@ -70,7 +72,9 @@ func (t *lateHeartbeatTransport) AppendEntries(id raft.ServerID, addr raft.Serve
 
 // heartbeat sends req, unless the last heartbeat is under way or Raft has yet to see its failure. late is nil if Raft
 // must wait for the result. Only a follower that has answered the previous heartbeat gets extensions.
-func (t *lateHeartbeatTransport) heartbeat(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest) (h *sentHeartbeat, late <-chan time.Time) {
+func (t *lateHeartbeatTransport) heartbeat(
+	id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest,
+) (h *sentHeartbeat, late <-chan time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	h = t.last[id]

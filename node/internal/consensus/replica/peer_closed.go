@@ -21,17 +21,23 @@ var errPeerClosed = errors.New("the peer closed the connection")
 type peerClosedTransport struct{ transport }
 
 // AppendEntries implements raft.Transport.
-func (t peerClosedTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t peerClosedTransport) AppendEntries(
+	id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
 	return markPeerClosed(t.transport.AppendEntries(id, addr, req, resp))
 }
 
 // RequestPreVote implements raft.WithPreVote.
-func (t peerClosedTransport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+func (t peerClosedTransport) RequestPreVote(
+	id raft.ServerID, addr raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
+) error {
 	return retryClosed(func() error { return t.transport.RequestPreVote(id, addr, req, resp) })
 }
 
 // RequestVote implements raft.Transport.
-func (t peerClosedTransport) RequestVote(id raft.ServerID, addr raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+func (t peerClosedTransport) RequestVote(
+	id raft.ServerID, addr raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
+) error {
 	return retryClosed(func() error { return t.transport.RequestVote(id, addr, req, resp) })
 }
 

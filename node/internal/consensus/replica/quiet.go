@@ -72,7 +72,9 @@ func isHeartbeat(req *raft.AppendEntriesRequest) bool {
 }
 
 // AppendEntries implements raft.Transport.
-func (t *quietTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t *quietTransport) AppendEntries(
+	id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
 	if t.skips(id, req) {
 		*resp = raft.AppendEntriesResponse{Term: req.Term, Success: true}
 		return nil

@@ -38,7 +38,9 @@ type retryingTransport struct {
 // AppendEntries implements raft.Transport. It sends nothing once a higher term is known. Raft's
 // replication outlives the leadership, and could mix the entries that the next leader has written into
 // a request. And while Raft waits for the disk, its heartbeats would keep the others from voting.
-func (t *retryingTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t *retryingTransport) AppendEntries(
+	id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
 	if f, n := t.frozen.Load(), len(req.Entries); f != nil && n > 0 && req.Entries[n-1].Index > f.last {
 		// The candidate needs the commit index and the entries up to f.last now. The whole request repeats them
 		// later, and Raft must see only that response.
@@ -77,7 +79,9 @@ func (t *retryingTransport) InstallSnapshot(
 }
 
 // appendWithRetry sends req until it gets a response or replication to the server ends.
-func (t *retryingTransport) appendWithRetry(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t *retryingTransport) appendWithRetry(
+	id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
 	for pause := minRetryPause; ; pause = min(2*pause, maxRetryPause) {
 		err := t.transport.AppendEntries(id, addr, req, resp)
 		if err == nil || !t.replicatesTo(id, req.Term) {

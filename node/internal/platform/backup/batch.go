@@ -32,7 +32,10 @@ type batch struct {
 
 // batchOf returns the run that includes t. Volumes with the method pause that share a child are saved together.
 func batchOf(s *fsm.State, t target, all []target) batch {
-	b := batch{targets: []target{t}, source: volumes.Source{Policy: t.policy}, order: sup.Incarnation{Gen: s.Gen(), Index: s.Index()}.Token()}
+	b := batch{
+		targets: []target{t}, source: volumes.Source{Policy: t.policy},
+		order: sup.Incarnation{Gen: s.Gen(), Index: s.Index()}.Token(),
+	}
 	if t.volume.Key == fsm.StateBackup {
 		b.contents = contentsOf(s)
 	}

@@ -177,7 +177,8 @@ func newCatalog(snapshots []snapshot) (c catalog) {
 		c = append(c, r)
 	}
 	slices.SortFunc(c, func(a, b run) int {
-		return cmp.Or(lastOf[b.cluster].time.Compare(lastOf[a.cluster].time), compareRuns(b, a), cmp.Compare(a.snapshots[0], b.snapshots[0]))
+		return cmp.Or(lastOf[b.cluster].time.Compare(lastOf[a.cluster].time),
+			compareRuns(b, a), cmp.Compare(a.snapshots[0], b.snapshots[0]))
 	})
 	return c
 }

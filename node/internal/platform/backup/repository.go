@@ -25,7 +25,8 @@ const maxSettings = 32 << 10
 
 var (
 	// Some variables and back ends make restic run a program, which servers without exec must not allow.
-	allowedVariable = regexp.MustCompile(`^(RESTIC_(PASSWORD|REST_USERNAME|REST_PASSWORD|COMPRESSION|PACK_SIZE|CACERT|TLS_CLIENT_CERT)|(AWS|B2|AZURE|GOOGLE|OS|ST)_[A-Z0-9_]+|(HTTPS?|NO)_PROXY)$`)
+	allowedVariable = regexp.MustCompile(
+		`^(RESTIC_(PASSWORD|REST_USERNAME|REST_PASSWORD|COMPRESSION|PACK_SIZE|CACERT|TLS_CLIENT_CERT)|(AWS|B2|AZURE|GOOGLE|OS|ST)_[A-Z0-9_]+|(HTTPS?|NO)_PROXY)$`)
 	allowedLocation = regexp.MustCompile(`^(/|(s3|rest|b2|azure|gs|swift):.|sftp:(//)?\w[\w.-]*(@[\w\[]|[:/]))`)
 	userInfo        = regexp.MustCompile(`://(.*)@`)
 )
@@ -116,7 +117,8 @@ func (s *Service) repository(state *fsm.State) (r repository, err error) {
 func (s *Service) writable(state *fsm.State) (repository, error) {
 	r, err := s.repository(state)
 	if err == nil && r.Cluster != state.Cluster() {
-		err = errors.New("backups are suspended because the cluster was recovered; restore its volumes, then run `supnode backups setup` again")
+		err = errors.New(
+			"backups are suspended because the cluster was recovered; restore its volumes, then run `supnode backups setup` again")
 	}
 	return r, err
 }

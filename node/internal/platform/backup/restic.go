@@ -224,7 +224,9 @@ func (r restic) identify(ctx context.Context) (string, error) {
 }
 
 // save stores one file as a snapshot. restic 0.18.0 fails on a name with a directory.
-func (r restic) save(ctx context.Context, file string, tags []string, write func(io.Writer) error) (snapshot string, size int64, err error) {
+func (r restic) save(
+	ctx context.Context, file string, tags []string, write func(io.Writer) error,
+) (snapshot string, size int64, err error) {
 	var out answer
 	size, err = r.run(ctx, call{idle: idleTimeout, input: write, output: &out, args: []string{
 		"backup", "--stdin", "--stdin-filename", file, "--host", "supnode", "--tag", strings.Join(tags, ","), "--json", "--quiet",

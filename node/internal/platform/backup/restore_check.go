@@ -32,7 +32,8 @@ func (p *planner) addDownload(s *fsm.State, v sup.RestoredVolume) {
 	if at, err := time.Parse(time.RFC3339, p.request.At); err == nil {
 		for _, b := range all {
 			if b.ID != a.ID && !b.foreign && !b.Began.Truncate(time.Second).After(at) && b.Time.After(at) {
-				p.warn("backup %s of %s was being made at that time and may have later writes; to restore that one, pass --at %[1]s", b.ID, k)
+				p.warn("backup %s of %s was being made at that time and may have later writes; to restore that one, pass --at %[1]s",
+					b.ID, k)
 			}
 		}
 	}

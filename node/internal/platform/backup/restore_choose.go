@@ -42,7 +42,8 @@ func (c catalog) newest(name string, limit time.Time) (archive, error) {
 		if limit.IsZero() {
 			if full, ok := c.beforeEmptyStart(a); ok {
 				return archive{}, fmt.Errorf("the newest backup of %s (%s) is of a copy that began empty, "+
-					"and the last one of the previous copy is %s, from %s; choose with --at ID", name, a.ID, full.ID, full.Time.Format(time.RFC3339))
+					"and the last one of the previous copy is %s, from %s; choose with --at ID",
+					name, a.ID, full.ID, full.Time.Format(time.RFC3339))
 			}
 			return a, nil
 		}

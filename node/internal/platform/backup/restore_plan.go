@@ -151,7 +151,8 @@ func (p *planner) warnOfLaterJobs(s *fsm.State, b sup.Backup) {
 func (p *planner) addLost(s *fsm.State, k sup.Key) error {
 	for _, u := range groupOf(s, k) {
 		if c := s.Child(u.Key); c != nil && c.Phase == fsm.Running && !c.Disconnected() && slices.Contains(u.Volumes, k) {
-			return fmt.Errorf("%s is running on %s, which has not reported the copy of %s; try again, or restore that volume by its name", c.Key, c.Node, k)
+			return fmt.Errorf("%s is running on %s, which has not reported the copy of %s; try again, or restore that volume by its name",
+				c.Key, c.Node, k)
 		}
 	}
 	return p.addGroup(s, k.String())
@@ -240,7 +241,9 @@ func (p *planner) addChildren(s *fsm.State, manifest sup.Name) error {
 			continue
 		}
 		if n := s.Node(c.Node); c.Phase != fsm.Unplaced && (n == nil || !n.Live()) {
-			return fmt.Errorf("%s may still be running on %s, which is unreachable; once that host is off, run `supnode nodes release %[2]s`", c.Key, c.Node)
+			return fmt.Errorf(
+				"%s may still be running on %s, which is unreachable; once that host is off, run `supnode nodes release %[2]s`",
+				c.Key, c.Node)
 		}
 		if node := p.Volumes[i].Node; u.Pin != "" && u.Pin != node {
 			p.blocked = true

@@ -141,7 +141,10 @@ func New(h *service.Host, c Config) *Service {
 
 // Hooks returns the service's hooks.
 func (s *Service) Hooks() service.Hooks {
-	return service.Hooks{Serve: s.serve, Run: s.config.Volumes.RemoveStaleClones(), Lead: s.lead, Problems: s.problemKinds(), Close: s.opening.Wait}
+	return service.Hooks{
+		Serve: s.serve, Run: s.config.Volumes.RemoveStaleClones(), Lead: s.lead,
+		Problems: s.problemKinds(), Close: s.opening.Wait,
+	}
 }
 
 func (s *Service) serve() {
@@ -170,7 +173,9 @@ func (s *Service) lead(ctx context.Context, server service.Server) {
 func (s *Service) restic(r repository) restic { return restic{r, s.config.Dir} }
 
 // SetUp stores the repository, after initializing it if it does not exist. by names the client.
-func (s *Service) SetUp(ctx context.Context, location string, env map[string]string, takeOver bool, by string) (initialized bool, err error) {
+func (s *Service) SetUp(
+	ctx context.Context, location string, env map[string]string, takeOver bool, by string,
+) (initialized bool, err error) {
 	r := repository{Location: location, Env: env}
 	result, err := s.submit(ctx, s.manage, jobRequest{SetUp: &r, TakeOver: takeOver, By: by})
 	return result.Initialized, err
@@ -212,7 +217,8 @@ func (s *Service) submit(ctx context.Context, method *service.LeaderMethod[jobRe
 }
 
 // errInterrupted is the result of a job whose leader has changed. Clients do not repeat a conflict.
-var errInterrupted = errors.New("the leader has changed, which interrupted the request; repeat it. After a restore, first see `supnode volumes list` and `supnode ps`")
+var errInterrupted = errors.New(
+	"the leader has changed, which interrupted the request; repeat it. After a restore, first see `supnode volumes list` and `supnode ps`")
 
 func (l leader) awaitJob(ctx context.Context, q jobRequest) (jobResult, error) {
 	if err := l.server.CheckVersion(fsm.Command{RecordBackup: &fsm.RecordBackup{}}); err != nil {

@@ -118,13 +118,15 @@ func (l leader) checkServers(ctx context.Context, r repository) error {
 		}
 		switch refusal, answered := errors.AsType[*sup.Problem](err); {
 		case answered:
-			return fmt.Errorf("server %s cannot open the repository, as every server must: %s", other.Name, volumes.FailureOf(refusal).Cause)
+			return fmt.Errorf("server %s cannot open the repository, as every server must: %s",
+				other.Name, volumes.FailureOf(refusal).Cause)
 		case peers.IsUnsupported(err), err != nil && l.awaitDown(ctx, other.Name):
 			l.log.Warn("cannot check that a server opens the backup repository", "node", other.Name, "error", err)
 		case err != nil:
 			return fmt.Errorf("server %s is up, but cannot be asked whether it opens the repository: %s", other.Name, peers.Describe(err))
 		case id != r.ID:
-			return fmt.Errorf("servers %s and %s find different repositories at %s; use storage that they share", l.host.Peers.Name, other.Name, r.shown())
+			return fmt.Errorf("servers %s and %s find different repositories at %s; use storage that they share",
+				l.host.Peers.Name, other.Name, r.shown())
 		}
 		return nil
 	})...)

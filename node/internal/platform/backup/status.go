@@ -64,7 +64,9 @@ func (s *Service) Status(ctx context.Context) (sup.BackupStatus, error) {
 }
 
 func (s *Service) problemKinds() (kinds []service.ProblemKind) {
-	for _, k := range []*health.Kind{health.BackupDamaged, health.BackupOverdue, health.BackupFailed, health.BackupMissing, health.BackupPrune} {
+	for _, k := range []*health.Kind{
+		health.BackupDamaged, health.BackupOverdue, health.BackupFailed, health.BackupMissing, health.BackupPrune,
+	} {
 		kinds = append(kinds, service.StateProblem(s.host, k, func(state *fsm.State) []service.Problem {
 			if !feature.Backups.In(state.Version()) {
 				return nil
@@ -107,7 +109,9 @@ func problemsOf(status sup.BackupStatus) map[*health.Kind][]service.Problem {
 		case b.Method == sup.BackupOff, b.Final:
 		case status.Problem == errNotSetUp.Error():
 			if k.Supervisor != "" {
-				add(health.BackupMissing, "%s has no backup and would be lost with its host; run `supnode backups setup`, or set backups: {%s: off} in the manifest", what, k.Child)
+				add(health.BackupMissing,
+					"%s has no backup and would be lost with its host; run `supnode backups setup`, or set backups: {%s: off} in the manifest",
+					what, k.Child)
 			}
 		case status.Problem != "":
 			if k == fsm.StateBackup {
@@ -117,7 +121,8 @@ func problemsOf(status sup.BackupStatus) map[*health.Kind][]service.Problem {
 			if status.Damage != "" {
 				add(health.BackupDamaged, "%s", status.Damage)
 			} else if b.Failure != "" {
-				add(health.BackupPrune, "old backups could not be deleted: %s; see `supnode backups list`, then run `supnode backups run prune`", b.Failure)
+				add(health.BackupPrune,
+					"old backups could not be deleted: %s; see `supnode backups list`, then run `supnode backups run prune`", b.Failure)
 			}
 		default:
 			if b.Failure != "" {

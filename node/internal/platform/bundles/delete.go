@@ -32,7 +32,10 @@ func (l *Leader) delete(ctx context.Context, d sup.Digest) (remaining []sup.Node
 		return nil, err
 	}
 	if l.lookup(d) != nil {
-		return nil, &sup.Problem{Code: sup.CodeConflict, Detail: fmt.Sprintf("bundle %s was uploaded or applied again during its deletion", d.Short())}
+		return nil, &sup.Problem{
+			Code:   sup.CodeConflict,
+			Detail: fmt.Sprintf("bundle %s was uploaded or applied again during its deletion", d.Short()),
+		}
 	}
 	l.local.log.Info("deleted bundle on request", "bundle", d)
 	own := l.local.peers

@@ -195,7 +195,9 @@ func (l *Leader) protect(node sup.NodeName, digests []sup.Digest) (release func(
 
 // holdings asks servers which of the bundles they have, until all have answered or enough, unless it
 // is nil, returns true.
-func (l *Leader) holdings(ctx context.Context, ids []raft.ServerID, digests []sup.Digest, enough func(voters.Holdings) bool) voters.Holdings {
+func (l *Leader) holdings(
+	ctx context.Context, ids []raft.ServerID, digests []sup.Digest, enough func(voters.Holdings) bool,
+) voters.Holdings {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	ctx, cancel := context.WithTimeout(ctx, 2*l.local.peers.CallTimeout())

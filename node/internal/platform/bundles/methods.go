@@ -22,7 +22,9 @@ type leaderMethods struct {
 }
 
 // onLeader returns a LeaderMethod that calls a method of Leader.
-func onLeader[Q, A any](s *Service, name string, access service.Access, method func(*Leader, context.Context, Q) (A, error)) *service.LeaderMethod[Q, A] {
+func onLeader[Q, A any](
+	s *Service, name string, access service.Access, method func(*Leader, context.Context, Q) (A, error),
+) *service.LeaderMethod[Q, A] {
 	return service.NewLeaderMethod(s.host, name, access, func(ctx context.Context, server service.Server, q Q) (A, error) {
 		return method(s.Leader(server), ctx, q)
 	}).Since(feature.Bundles, "bundles")

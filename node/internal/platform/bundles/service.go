@@ -149,7 +149,9 @@ func (s *Service) Upload(ctx context.Context, archive io.Reader, want sup.Digest
 	case s.uploads <- struct{}{}:
 		defer func() { <-s.uploads }()
 	default:
-		return sup.BundleInfo{}, &sup.Problem{Code: sup.CodeBusy, Bound: maxUploads, Detail: "this node is already receiving too many bundles; try again"}
+		return sup.BundleInfo{}, &sup.Problem{
+			Code: sup.CodeBusy, Bound: maxUploads, Detail: "this node is already receiving too many bundles; try again",
+		}
 	}
 	got, err := s.store.Put(bundle.Reviewed(s.paced(archive)), want)
 	switch {
@@ -159,7 +161,9 @@ func (s *Service) Upload(ctx context.Context, archive io.Reader, want sup.Digest
 		return sup.BundleInfo{}, &sup.Problem{Code: sup.CodePayloadTooLarge, Bound: bundle.MaxSize, Detail: err.Error()}
 	case errors.Is(err, diskspace.ErrNoSpace) || errors.Is(err, syscall.ENOSPC):
 		return sup.BundleInfo{}, &sup.Problem{Code: sup.CodeQuotaExceeded, Node: s.peers.Name, Bound: diskspace.Reserve,
-			Detail: fmt.Sprintf("node %s cannot store the bundle: %s; free some space, for example with supnode bundles rm, or use another node with --addr", s.peers.Name, err)}
+			Detail: fmt.Sprintf(
+				"node %s cannot store the bundle: %s; free some space, for example with supnode bundles rm, or use another node with --addr",
+				s.peers.Name, err)}
 	case err != nil:
 		return sup.BundleInfo{}, err
 	}
@@ -174,7 +178,10 @@ func (s *Service) Open(ctx context.Context, d sup.Digest) (*os.File, error) {
 	case errors.As(err, &goneError{}):
 		return nil, &sup.Problem{Code: sup.CodeNotRetained, Detail: err.Error()}
 	case err != nil:
-		return nil, &sup.Problem{Code: sup.CodeNodeUnreachable, Detail: fmt.Sprintf("node %s cannot fetch the bundle: %s", s.peers.Name, err)}
+		return nil, &sup.Problem{
+			Code:   sup.CodeNodeUnreachable,
+			Detail: fmt.Sprintf("node %s cannot fetch the bundle: %s", s.peers.Name, err),
+		}
 	}
 	return s.store.Open(d)
 }

@@ -44,8 +44,9 @@ type pool struct {
 }
 
 func newTransport(responseTimeout time.Duration) *http.Transport {
-	return &http.Transport{DialContext: dial, Proxy: refuseRepeat, ExpectContinueTimeout: answerWait, ResponseHeaderTimeout: responseTimeout,
-		DisableCompression: true, IdleConnTimeout: idleReuse, MaxIdleConnsPerHost: maxIdle, MaxResponseHeaderBytes: 1 << 20}
+	return &http.Transport{DialContext: dial, Proxy: refuseRepeat, ExpectContinueTimeout: answerWait,
+		ResponseHeaderTimeout: responseTimeout,
+		DisableCompression:    true, IdleConnTimeout: idleReuse, MaxIdleConnsPerHost: maxIdle, MaxResponseHeaderBytes: 1 << 20}
 }
 
 func (p *Proxy) pool(id any, responseTimeout time.Duration) *pool {

@@ -93,7 +93,9 @@ func (l *Leader) Pin(ctx context.Context, spec sup.Spec) (sup.Spec, *sup.Problem
 	if len(sources) == 0 {
 		return spec, nil
 	} else if len(sources) > maxImages {
-		return spec, sup.InvalidSpec([]sup.FieldError{{Location: "image", Message: fmt.Sprintf("too many images: %d (the limit is %d)", len(sources), maxImages)}})
+		return spec, sup.InvalidSpec([]sup.FieldError{
+			{Location: "image", Message: fmt.Sprintf("too many images: %d (the limit is %d)", len(sources), maxImages)},
+		})
 	}
 	var eligible map[sup.ImageSource][]*fsm.Node
 	var all []*fsm.Node
@@ -120,7 +122,9 @@ func (l *Leader) Pin(ctx context.Context, spec sup.Spec) (sup.Spec, *sup.Problem
 			l.hold(ctx, pins[source.Image])
 		}
 		if reply.Config != nil { // an earlier release sends none
-			l.remember(cmp.Or(pins[source.Image], source.Image), podman.Image{Config: *reply.Config, Entrypoint: reply.Entrypoint, CmdWords: reply.CmdWords})
+			l.remember(cmp.Or(pins[source.Image], source.Image), podman.Image{
+				Config: *reply.Config, Entrypoint: reply.Entrypoint, CmdWords: reply.CmdWords,
+			})
 		}
 	}
 	return spec.WithImages(pins), nil
@@ -192,7 +196,8 @@ func (l *Leader) pullOnAny(ctx context.Context, source sup.ImageSource, nodes []
 	}
 	slices.SortFunc(reasons, func(a, b sup.NodeReason) int { return cmp.Compare(a.Node, b.Node) })
 	return pullReply{}, &sup.Problem{Code: sup.CodeNoAvailableNode, Reasons: reasons,
-		Detail: fmt.Sprintf("no node can run image %s: %s", source.Image.Short(), cmp.Or(preflight.FormatReasons(reasons), "no node is up"))}
+		Detail: fmt.Sprintf("no node can run image %s: %s",
+			source.Image.Short(), cmp.Or(preflight.FormatReasons(reasons), "no node is up"))}
 }
 
 // Lacking returns the nodes whose last report did not list a pinned image. It may be called within a

@@ -102,7 +102,8 @@ func newCertificate(name string, value []byte) (c certificate) {
 	if _, managed := fsm.ACMEHost(name); managed {
 		record, _ := certs.ParseRecord(value) // likewise
 		if failure := record.Failure(); failure != "" {
-			c.Problem = fmt.Sprintf("cannot obtain a certificate: %s; the next attempt is at %s", failure, record.Next.UTC().Format(time.RFC3339))
+			c.Problem = fmt.Sprintf("cannot obtain a certificate: %s; the next attempt is at %s",
+				failure, record.Next.UTC().Format(time.RFC3339))
 		}
 		if value = record.PEM; value == nil {
 			return c
@@ -289,7 +290,8 @@ func (r *Router) CertificateProblems(yield func(fsm.Route, string) bool) {
 		seen[route.Host] = true
 		expires, problems := held[route.Secret].describe()
 		if len(problems) == 0 && !route.UsesACME() && time.Until(*expires) < expiryNotice {
-			problems = append(problems, fmt.Sprintf("the certificate expires on %s; put a new one in secret %s", expires.Format(time.DateOnly), route.Secret))
+			problems = append(problems, fmt.Sprintf("the certificate expires on %s; put a new one in secret %s",
+				expires.Format(time.DateOnly), route.Secret))
 		}
 		if len(problems) > 0 && !yield(route, strings.Join(problems, "; ")) {
 			return

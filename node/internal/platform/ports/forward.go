@@ -93,7 +93,9 @@ func (s *Service) piped(conn net.Conn, err error) (mux.Upstream, error) {
 }
 
 // serveCarrier serves a carrier within the node's limit on forwarded connections.
-func (s *Service) serveCarrier(ctx context.Context, carrier net.Conn, dial func(ctx context.Context, read func(any) error) (mux.Upstream, error)) {
+func (s *Service) serveCarrier(
+	ctx context.Context, carrier net.Conn, dial func(ctx context.Context, read func(any) error) (mux.Upstream, error),
+) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer s.tunnels.track(cancel)()

@@ -16,7 +16,8 @@ import (
 func idleListeners(state *fsm.State) (found []service.Problem) {
 	check := func(what string, owner sup.Key, backends []fsm.Backend) {
 		if len(backends) == 0 && state.Busy(owner.Supervisor) == 0 {
-			found = append(found, service.WorkloadProblem(owner.Supervisor, "%s has no backend; start %s or scale it up", what, owner).About(what))
+			found = append(found, service.WorkloadProblem(owner.Supervisor,
+				"%s has no backend; start %s or scale it up", what, owner).About(what))
 		}
 	}
 	services := state.Services()
@@ -42,7 +43,9 @@ func (p *Publisher) closedPorts(ctx context.Context) (found []service.Problem) {
 func (r *Router) closedRouteListeners(ctx context.Context) (found []service.Problem) {
 	t := r.table.load()
 	for _, l := range closedListeners(t, r.surveyRoutes(ctx, t, "")) {
-		found = append(found, service.Problem{Node: l.Node, Subject: l.Addr, Detail: fmt.Sprintf("cannot listen on %s for routes: %s", l.Addr, l.Reason)})
+		found = append(found, service.Problem{
+			Node: l.Node, Subject: l.Addr, Detail: fmt.Sprintf("cannot listen on %s for routes: %s", l.Addr, l.Reason),
+		})
 	}
 	return found
 }
@@ -73,7 +76,8 @@ func (r *Router) failingRoutes(ctx context.Context) (found []service.Problem) {
 	answers := r.surveyRoutes(ctx, t, "")
 	for _, route := range t.Routes {
 		if failure := routeHealth(route, answers).Failure; failure != "" {
-			found = append(found, service.WorkloadProblem(route.Owner.Supervisor, "route %s is failing: %s", route.Name(), failure).About(route.Name()))
+			found = append(found, service.WorkloadProblem(route.Owner.Supervisor, "route %s is failing: %s",
+				route.Name(), failure).About(route.Name()))
 		}
 	}
 	return found
@@ -103,7 +107,8 @@ func (p *Publisher) failingPorts(ctx context.Context) (found []service.Problem) 
 			samples = append(samples, answers[node][port.Listen].Samples...)
 		}
 		if failure := proxy.Judge(samples, "connections"); failure != "" && len(port.Backends) > 0 {
-			found = append(found, service.WorkloadProblem(port.Owner.Supervisor, "port %s is failing: %s", port.Listen, failure).About(string(port.Listen)))
+			found = append(found, service.WorkloadProblem(port.Owner.Supervisor, "port %s is failing: %s",
+				port.Listen, failure).About(string(port.Listen)))
 		}
 	}
 	return found

@@ -62,7 +62,10 @@ func (p *Publisher) Hooks() service.Hooks {
 		Run: p.Run, Metrics: p.Proxy,
 		Problems: []service.ProblemKind{
 			service.LocalProblem(health.ProxyDown, func() []string { down, _ := p.Proxy.Problems(time.Now()); return []string{down} }),
-			service.LocalProblem(health.ProxyFailed, func() []string { _, failed := p.Proxy.Problems(time.Now()); return []string{failed} }),
+			service.LocalProblem(health.ProxyFailed, func() []string {
+				_, failed := p.Proxy.Problems(time.Now())
+				return []string{failed}
+			}),
 			service.LocalProblem(health.ConnectionLimit, func() []string { return []string{p.Proxy.LimitProblem(time.Now())} }),
 			service.StateProblem(p.host, health.NoBackend, idleListeners),
 			{Kind: health.Port, Scope: service.Surveyed, Find: p.closedPorts},

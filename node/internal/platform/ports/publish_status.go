@@ -36,9 +36,10 @@ type portStatus struct {
 }
 
 func (p *Publisher) registerHandlers() {
-	service.Handle(p.host, methodPorts, service.Role(sup.RoleViewer), func(_ context.Context, _ sup.NodeName, addrs []sup.ListenAddr) (any, error) {
-		return p.localStatus(addrs[:min(len(addrs), maxPortsAsked)]), nil
-	})
+	service.Handle(p.host, methodPorts, service.Role(sup.RoleViewer),
+		func(_ context.Context, _ sup.NodeName, addrs []sup.ListenAddr) (any, error) {
+			return p.localStatus(addrs[:min(len(addrs), maxPortsAsked)]), nil
+		})
 }
 
 func (p *Publisher) localStatus(addrs []sup.ListenAddr) []portStatus {

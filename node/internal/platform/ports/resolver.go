@@ -77,7 +77,9 @@ func (r *resolver) endpoints(ctx context.Context) ([]endpoint, error) {
 		case c.Behavior != sup.ExecBehavior:
 			err = request.NotACommand(k, c.Behavior, "supports port forwarding")
 		case e.Port == 0 && !c.HasPort():
-			err = sup.InvalidSpec([]sup.FieldError{{Location: "port", Message: fmt.Sprintf("child %s has no port in its spec; specify one", k)}})
+			err = sup.InvalidSpec([]sup.FieldError{
+				{Location: "port", Message: fmt.Sprintf("child %s has no port in its spec; specify one", k)},
+			})
 		case c.Status != sup.StatusRunning && c.Status != sup.StatusDisconnected:
 			err = request.NotRunning(k, fmt.Sprintf("is %s", c.Status))
 		case c.Status == sup.StatusDisconnected || c.Unready != "" || r.silent.Has(e.node, func() bool { return r.reachable(e) }):

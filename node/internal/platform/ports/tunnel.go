@@ -66,7 +66,9 @@ func (t *tunnels) issue(owner sup.NodeName, ttl time.Duration, serve func(net.Co
 	defer t.mu.Unlock()
 	if t.closed || len(t.waiting) >= maxTickets {
 		cancel()
-		return connectReply{}, &sup.Problem{Code: sup.CodeBusy, Bound: maxTickets, Detail: "too many pending connections to commands on this node"}
+		return connectReply{}, &sup.Problem{
+			Code: sup.CodeBusy, Bound: maxTickets, Detail: "too many pending connections to commands on this node",
+		}
 	}
 	text := rand.Text()
 	t.waiting[text] = ticket{serve, cancel, owner, time.AfterFunc(ttl, func() {
@@ -127,19 +129,25 @@ func (t *tunnels) track(abort func()) (untrack func()) {
 }
 
 func (s *Service) serveTunnels() {
-	service.Handle(s.host, methodConnect, service.Role(sup.RoleOperator), func(ctx context.Context, from sup.NodeName, q connectRequest) (any, error) {
-		conn, err := s.dialCommand(ctx, (*guardian.Runner).Dial, q)
-		if err != nil {
-			return nil, err
-		}
-		return s.tunnels.issue(from, s.peers.Port.Timeout(ticketTTL), func(through net.Conn) { s.logTunnelError(tunnel.Carry(conn, through)) }, func() { conn.Close() })
-	})
-	service.Handle(s.host, methodForward, service.Role(sup.RoleOperator), func(_ context.Context, from sup.NodeName, q connectRequest) (any, error) {
-		dial := func(ctx context.Context, _ func(any) error) (mux.Upstream, error) {
-			return s.piped(s.dialCommand(ctx, (*guardian.Runner).Dial, q))
-		}
-		return s.tunnels.issue(from, s.peers.Port.Timeout(ticketTTL), func(through net.Conn) { s.serveCarrier(context.Background(), through, dial) }, func() {})
-	})
+	service.Handle(s.host, methodConnect, service.Role(sup.RoleOperator),
+		func(ctx context.Context, from sup.NodeName, q connectRequest) (any, error) {
+			conn, err := s.dialCommand(ctx, (*guardian.Runner).Dial, q)
+			if err != nil {
+				return nil, err
+			}
+			return s.tunnels.issue(from, s.peers.Port.Timeout(ticketTTL), func(through net.Conn) {
+				s.logTunnelError(tunnel.Carry(conn, through))
+			}, func() { conn.Close() })
+		})
+	service.Handle(s.host, methodForward, service.Role(sup.RoleOperator),
+		func(_ context.Context, from sup.NodeName, q connectRequest) (any, error) {
+			dial := func(ctx context.Context, _ func(any) error) (mux.Upstream, error) {
+				return s.piped(s.dialCommand(ctx, (*guardian.Runner).Dial, q))
+			}
+			return s.tunnels.issue(from, s.peers.Port.Timeout(ticketTTL), func(through net.Conn) {
+				s.serveCarrier(context.Background(), through, dial)
+			}, func() {})
+		})
 	s.peers.Port.OnTunnel(func(from sup.NodeName, text string, through net.Conn) {
 		if serve := s.tunnels.redeem(text, from); serve != nil {
 			serve(through)

@@ -37,7 +37,10 @@ func (s *server) connect(ctx context.Context, find func(*table) *pool) (conn net
 }
 
 // tryReplicas offers replicas in turn until try returns nil or ctx is done. cookie is for a sticky route.
-func (s *server) tryReplicas(ctx context.Context, find func(*table) *pool, cookie string, try func(p *pool, b *fsm.Backend, lastResort bool) error) error {
+func (s *server) tryReplicas(
+	ctx context.Context, find func(*table) *pool, cookie string,
+	try func(p *pool, b *fsm.Backend, lastResort bool) error,
+) error {
 	failure := errNoReplica
 	for pause := MinRetry; ; pause = min(2*pause, MaxRetry) {
 		t := s.table.Load()

@@ -92,7 +92,10 @@ func (m *metrics) record(report []stats) {
 		t.Received += s.Received
 		t.Sent += s.Sent
 		if s.Listener.Kind == KindPort { // a connection can fail after the report that has counted it
-			t.recent.add(timedSample{Sample: Sample{Count: int(max(s.Connections, s.Errors)), Failed: int(s.Errors), Cause: s.LastError}, at: time.Now()})
+			t.recent.add(timedSample{
+				Sample: Sample{Count: int(max(s.Connections, s.Errors)), Failed: int(s.Errors), Cause: s.LastError},
+				at:     time.Now(),
+			})
 		}
 		if s.Errors > 0 && time.Since(t.warned) >= warnInterval {
 			t.warned = time.Now()
@@ -171,7 +174,9 @@ func (m *Manager) Collect(out chan<- prometheus.Metric) {
 			continue
 		}
 		out <- prometheus.MustNewConstMetric(descOpen, prometheus.GaugeValue, float64(t.Open), l.Name)
-		for desc, n := range map[*prometheus.Desc]uint64{descConnections: t.Connections, descErrors: t.Errors, descReceived: t.Received, descSent: t.Sent} {
+		for desc, n := range map[*prometheus.Desc]uint64{
+			descConnections: t.Connections, descErrors: t.Errors, descReceived: t.Received, descSent: t.Sent,
+		} {
 			out <- prometheus.MustNewConstMetric(desc, prometheus.CounterValue, float64(n), l.Name)
 		}
 	}

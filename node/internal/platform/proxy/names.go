@@ -119,7 +119,10 @@ func (t *table) siblingPool(q siblingRequest) (*pool, error) {
 // admitSibling returns the backend that a node asks for, if that node runs a private sibling of it.
 func (t *table) admitSibling(from sup.NodeName, q streamRequest) (*pool, *fsm.Backend, error) {
 	if n := t.networks[q.Sibling.Supervisor]; n == nil || !n.clients[from] {
-		return nil, nil, &sup.Problem{Code: sup.CodeForbidden, Detail: fmt.Sprintf("node %s runs no private container of %s", from, q.Sibling.Supervisor)}
+		return nil, nil, &sup.Problem{
+			Code: sup.CodeForbidden, Detail: fmt.Sprintf("node %s runs no private container of %s",
+				from, q.Sibling.Supervisor),
+		}
 	}
 	if p, err := t.siblingPool(*q.Sibling); err == nil {
 		if b := p.byID[q.Run]; b != nil && b.Node == t.Node {

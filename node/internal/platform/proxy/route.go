@@ -83,7 +83,10 @@ func newRouteTable(c *Config, account func(Listener) *account) routeTable {
 		}
 		host := t.web.Hosts[r.Host]
 		if host == nil {
-			host = &httpproxy.Host{TLS: r.Secret != "", ACME: r.UsesACME(), Certificate: certs.Lazy(c.Routes.Certificates[r.Host]), Redirects: map[string]string{}}
+			host = &httpproxy.Host{
+				TLS: r.Secret != "", ACME: r.UsesACME(), Certificate: certs.Lazy(c.Routes.Certificates[r.Host]),
+				Redirects: map[string]string{},
+			}
 			t.web.Hosts[r.Host] = host
 		}
 		host.Paths, host.Redirects[r.Path] = append(host.Paths, r.Path), r.Redirect
@@ -125,7 +128,8 @@ func newRouter(s *server) *router {
 // serve serves HTTPListener or HTTPSListener.
 func (r *router) serve(l *listener) {
 	a := l.account
-	r.proxy.Serve(r.ctx, l.stop, httpproxy.Listener{Socket: l.socket, TLS: l.Listener == HTTPSListener, Volume: &a.volume, Settled: l.settled,
+	r.proxy.Serve(r.ctx, l.stop, httpproxy.Listener{Socket: l.socket, TLS: l.Listener == HTTPSListener,
+		Volume: &a.volume, Settled: l.settled,
 		Admit: func() func() {
 			// A client's request takes another slot, and published ports need some too.
 			if r.clients.Load() >= int64(min(maxShared, r.table.Load().Files/4)/2) {
@@ -170,7 +174,9 @@ func (r *router) Begin(route string) func() {
 }
 
 func (r *router) Try(ctx context.Context, route, cookie string, attempt func(httpproxy.Replica) error) error {
-	return r.tryReplicas(ctx, func(t *table) *pool { return t.routes[route].pool }, cookie, func(p *pool, b *fsm.Backend, lastResort bool) error {
+	return r.tryReplicas(ctx, func(t *table) *pool {
+		return t.routes[route].pool
+	}, cookie, func(p *pool, b *fsm.Backend, lastResort bool) error {
 		dial := func(ctx context.Context) (net.Conn, error) {
 			via := p
 			if httpproxy.DialsWebSocket(ctx) {

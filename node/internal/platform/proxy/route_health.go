@@ -153,7 +153,10 @@ type timedSample struct {
 }
 
 func (w *window) addRequests(o *outcomes, now time.Time) {
-	s := Sample{Count: int(o.Count - o.Neutral), Failed: int(o.Failed - o.Abandoned), Doubtful: int(o.Rejected + o.Abandoned), Cause: o.Cause}
+	s := Sample{
+		Count: int(o.Count - o.Neutral), Failed: int(o.Failed - o.Abandoned),
+		Doubtful: int(o.Rejected + o.Abandoned), Cause: o.Cause,
+	}
 	if s.Cause == "" && o.Rejected > 0 {
 		s.Cause = "status 400, which may mean that the application does not allow this host"
 	}

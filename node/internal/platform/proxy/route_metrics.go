@@ -16,11 +16,14 @@ func describeRoute(name, help string, labels ...string) *prometheus.Desc {
 }
 
 var (
-	descRequests     = describeRoute("requests_total", "Requests that this node has accepted for a route.", "route")
-	descFailed       = describeRoute("errors_total", "Requests for a route that no replica answered in full.", "route")
-	descResponses    = describeRoute("responses_total", "Ended requests by status, which is 499 if the client left first. The route is empty if none matched.", "route", "status")
-	descLatency      = describeRoute("latency_seconds", "Time until the response to a request began.", "route")
-	descClients      = describeRoute("open_connections", "Open connections of the clients of routes, without those of retired proxies.", "scheme")
+	descRequests  = describeRoute("requests_total", "Requests that this node has accepted for a route.", "route")
+	descFailed    = describeRoute("errors_total", "Requests for a route that no replica answered in full.", "route")
+	descResponses = describeRoute("responses_total",
+		"Ended requests by status, which is 499 if the client left first. The route is empty if none matched.",
+		"route", "status")
+	descLatency = describeRoute("latency_seconds", "Time until the response to a request began.", "route")
+	descClients = describeRoute("open_connections",
+		"Open connections of the clients of routes, without those of retired proxies.", "scheme")
 	descWebReceived  = describeRoute("received_bytes_total", "Bytes received from the clients of routes.", "scheme")
 	descWebSentBytes = describeRoute("sent_bytes_total", "Bytes sent to the clients of routes.", "scheme")
 )

@@ -37,7 +37,9 @@ func (s *Service) answer(ctx context.Context, server service.Server, req service
 		stored, put.Name = slices.Collect(state.Secrets()), state.NextSecret(put.Owner)
 	})
 	var changed []string
-	if i := slices.IndexFunc(stored, func(x *fsm.Secret) bool { return x.Name == put.Compare && x.Owner == put.Owner }); i >= 0 && put.DryRun {
+	if i := slices.IndexFunc(stored, func(x *fsm.Secret) bool {
+		return x.Name == put.Compare && x.Owner == put.Owner
+	}); i >= 0 && put.DryRun {
 		value, err := s.Value(stored[i])
 		if err != nil {
 			return nil, err
@@ -56,7 +58,10 @@ func (s *Service) answer(ctx context.Context, server service.Server, req service
 	case put.DryRun:
 		return &fsm.Outcome{Secret: fsm.PendingSecret(put.Owner), Variables: changed}, nil
 	case req.Retry: // Apply would repeat an outcome that is not about put.Name
-		return nil, &sup.Problem{Code: sup.CodeConflict, Detail: fmt.Sprintf("no secret of %s has the value; try again with a new Idempotency-Key", put.Owner)}
+		return nil, &sup.Problem{
+			Code:   sup.CodeConflict,
+			Detail: fmt.Sprintf("no secret of %s has the value; try again with a new Idempotency-Key", put.Owner),
+		}
 	}
 	req.Command.PutSecret = &put
 	outcome, err := server.Execute(ctx, req.Envelope)

@@ -143,7 +143,10 @@ func choose(own []string, others []Voter, inUse []string) (string, *sup.Problem)
 // to another key, because the operator will then retire the others.
 func (k *Keys) Rekey(s *fsm.Secret, others []Voter) (*fsm.Secret, *sup.Problem) {
 	refuse := func(format string, args ...any) (*fsm.Secret, *sup.Problem) {
-		return nil, &sup.Problem{Code: sup.CodeConflict, Detail: fmt.Sprintf("cannot encrypt secret %s again: ", s.Name) + fmt.Sprintf(format, args...)}
+		return nil, &sup.Problem{
+			Code: sup.CodeConflict, Detail: fmt.Sprintf("cannot encrypt secret %s again: ",
+				s.Name) + fmt.Sprintf(format, args...),
+		}
 	}
 	if k.file == nil {
 		return refuse("the leader has no key; set secrets.key_file on every server")
@@ -155,7 +158,8 @@ func (k *Keys) Rekey(s *fsm.Secret, others []Voter) (*fsm.Secret, *sup.Problem) 
 		if !v.Answered {
 			return refuse("server %s did not answer, so it may lack key %s; try again when it is up", v.Name, key.ID)
 		} else if len(v.Keys) == 0 || v.Keys[0] != key.ID {
-			return refuse("the leader's first key is %s, but %s has %v; give every server the same secrets.key_file", key.ID, v.Name, v.Keys)
+			return refuse("the leader's first key is %s, but %s has %v; give every server the same secrets.key_file",
+				key.ID, v.Name, v.Keys)
 		}
 	}
 	next := *s
@@ -168,7 +172,8 @@ func (k *Keys) Rekey(s *fsm.Secret, others []Voter) (*fsm.Secret, *sup.Problem) 
 		if v.KeyID != "" {
 			var ok bool
 			if v.Value, ok = k.decrypt(s.Name, *v); !ok {
-				return refuse("version %d needs key %s; add that key to secrets.key_file, or put the secret again to replace the version", v.Number, v.KeyID)
+				return refuse("version %d needs key %s; add that key to secrets.key_file, or put the secret again to replace the version",
+					v.Number, v.KeyID)
 			}
 		}
 		v.Value, v.KeyID = key.Encrypt(s.Name, v.Value), key.ID
@@ -182,7 +187,8 @@ func (k *Keys) describeMissing(inUse []string) string {
 	if len(missing) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("secrets.key_file lacks the key %s; children that need it cannot start while this server leads", strings.Join(missing, ", "))
+	return fmt.Sprintf("secrets.key_file lacks the key %s; children that need it cannot start while this server leads",
+		strings.Join(missing, ", "))
 }
 
 // Successor returns the voter that lacks the fewest keys in use, if it lacks fewer than this node.
@@ -200,5 +206,6 @@ func (k *Keys) Successor(others []Voter, inUse []string) (best sup.NodeName) {
 // KeyMissing returns the problem for a value that the leader cannot decrypt.
 func KeyMissing(what, id string, leader sup.NodeName) *sup.Problem {
 	return &sup.Problem{Code: sup.CodeConflict, Detail: fmt.Sprintf(
-		"%s is encrypted with key %s, which the leader %s lacks; add the key to secrets.key_file, or put the secret again", what, id, leader)}
+		"%s is encrypted with key %s, which the leader %s lacks; add the key to secrets.key_file, or put the secret again",
+		what, id, leader)}
 }

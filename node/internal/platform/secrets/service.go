@@ -86,7 +86,8 @@ func (s *Service) yieldWithoutKeys(ctx context.Context, server service.Server) {
 		missing := Missing(inUse, s.IDs())
 		if len(missing) > 0 {
 			if !slices.Equal(missing, logged) {
-				s.host.Log.Error("secrets.key_file lacks keys; children that need them cannot start while this server leads", "keys", missing)
+				s.host.Log.Error("secrets.key_file lacks keys; children that need them cannot start while this server leads",
+					"keys", missing)
 			}
 			if next := s.Successor(s.votersKeys(ctx, server), inUse); next != "" {
 				_ = server.Transfer(ctx, next) // retried at the next tick

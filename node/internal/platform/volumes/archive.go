@@ -253,7 +253,10 @@ func truncated(err error) error {
 }
 
 func unpackTar(r io.Reader, dir string) (disowned bool, err error) {
-	u := unpacker{privileged: os.Geteuid() == 0, dirs: map[string]*tar.Header{".": nil}, buffer: make([]byte, chunkSize), syncs: math.MaxInt}
+	u := unpacker{
+		privileged: os.Geteuid() == 0, dirs: map[string]*tar.Header{".": nil},
+		buffer: make([]byte, chunkSize), syncs: math.MaxInt,
+	}
 	if u.root, err = os.OpenRoot(dir); err != nil {
 		return false, err
 	}

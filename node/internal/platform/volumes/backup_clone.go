@@ -43,7 +43,8 @@ func (s *store) clone(ctx context.Context, q Source, dirs []string, commands Com
 			size += diskUsage(ctx, dirs[i])
 		}
 		if err := diskspace.Check(parent, size); err != nil {
-			return dirs, remove, fmt.Errorf("cannot make a temporary copy of %d MiB: %w; free some space, or %s", size>>20, err, otherMethods)
+			return dirs, remove, fmt.Errorf("cannot make a temporary copy of %d MiB: %w; free some space, or %s",
+				size>>20, err, otherMethods)
 		}
 	}
 	err = diskspace.Watch(ctx, parents, func(ctx context.Context) error {

@@ -177,7 +177,10 @@ func (d *dumpWriter) addParents(dir string) error {
 
 func (d *dumpWriter) add(h *tar.Header) error {
 	name := filepath.Join(d.under, h.Name)
-	entry := &tar.Header{Typeflag: h.Typeflag, Name: name, Mode: h.Mode, Uid: h.Uid, Gid: h.Gid, ModTime: h.ModTime, Format: tar.FormatPAX, PAXRecords: maps.Clone(h.PAXRecords)}
+	entry := &tar.Header{
+		Typeflag: h.Typeflag, Name: name, Mode: h.Mode, Uid: h.Uid, Gid: h.Gid, ModTime: h.ModTime,
+		Format: tar.FormatPAX, PAXRecords: maps.Clone(h.PAXRecords),
+	}
 	maps.DeleteFunc(entry.PAXRecords, func(key, _ string) bool { return !strings.HasPrefix(key, attributeRecord) })
 	switch h.Typeflag {
 	case tar.TypeXGlobalHeader, tar.TypeFifo:

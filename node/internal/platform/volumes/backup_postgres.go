@@ -111,7 +111,10 @@ func (p postgresServer) locate(dir, path string) (string, error) {
 	case p.Tablespaces > 0:
 		return "", errors.New("the server has tablespaces, which the method postgres cannot save; use the method pause")
 	case i < 0:
-		return "", &Failure{Cause: "the server's data directory is outside the volume; correct PGDATA or the volume's mount", Output: p.Directory}
+		return "", &Failure{
+			Cause:  "the server's data directory is outside the volume; correct PGDATA or the volume's mount",
+			Output: p.Directory,
+		}
 	case !exists(root, candidates[i], "pg_wal", "archive_status"):
 		return "", errors.New("the server's pg_wal is a link or a mount, which the method postgres cannot restore; use the method pause")
 	case path != "" && filepath.Clean(path) != candidates[i]:

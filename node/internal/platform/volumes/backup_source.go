@@ -177,7 +177,9 @@ func abortPipes(pipes []*io.PipeWriter) {
 }
 
 // makeArchives writes the archive of each directory to its pipe, which it closes only if the archive is complete.
-func (s *store) makeArchives(ctx context.Context, q Source, dirs []string, nodeDir string, commands Commands, pipes []*io.PipeWriter) (mismatch bool, err error) {
+func (s *store) makeArchives(
+	ctx context.Context, q Source, dirs []string, nodeDir string, commands Commands, pipes []*io.PipeWriter,
+) (mismatch bool, err error) {
 	var watched []string // the directories in which the backup takes more space as it runs
 	watch := diskspace.Watch
 	switch q.Policy.Method {
@@ -234,7 +236,9 @@ func writeArchive(ctx context.Context, q Source, dir string, commands Commands, 
 // ReadArchives has the node of some volumes make their archives, and calls save for each in turn. The function
 // that save receives writes the archive, and returns nil only if it is complete. mismatch is set if an archive
 // lacks the layout of its volume.
-func (s *Service) ReadArchives(ctx context.Context, q Source, save func(i int, write func(io.Writer) error) error) (mismatch bool, err error) {
+func (s *Service) ReadArchives(
+	ctx context.Context, q Source, save func(i int, write func(io.Writer) error) error,
+) (mismatch bool, err error) {
 	n := q.Volumes[0].Node
 	conn, err := s.callHolder(ctx, n, methodBackup, q)
 	if err != nil {

@@ -70,7 +70,8 @@ func (l leader) survey(ctx context.Context, q surveyRequest) (*census, error) {
 	}
 	var nodes []*fsm.Node
 	l.server.View(func(s *fsm.State) {
-		q.Volumes, nodes = s.Volumes(q.Supervisor), slices.DeleteFunc(slices.Collect(s.Nodes()), func(n *fsm.Node) bool { return !n.Live() })
+		q.Volumes, nodes = s.Volumes(q.Supervisor),
+			slices.DeleteFunc(slices.Collect(s.Nodes()), func(n *fsm.Node) bool { return !n.Live() })
 	})
 	replies := peers.FanOut(nodes, func(n *fsm.Node) *surveyReply {
 		reply, err := l.ask(ctx, n, q)
@@ -95,7 +96,8 @@ func (l leader) ask(ctx context.Context, n *fsm.Node, q surveyRequest) (reply su
 // newCensus combines the replies of nodes. That of a silent node is nil.
 func newCensus(nodes []*fsm.Node, replies []*surveyReply) *census {
 	c := &census{
-		copies: map[sup.Key][]sup.VolumeCopy{}, answered: map[sup.NodeName]bool{}, failures: map[sup.NodeName]string{}, strays: map[sup.Key][]stray{},
+		copies: map[sup.Key][]sup.VolumeCopy{}, answered: map[sup.NodeName]bool{},
+		failures: map[sup.NodeName]string{}, strays: map[sup.Key][]stray{},
 		outlived: map[string]bool{}, imports: map[sup.Key]bool{},
 	}
 	for i, reply := range replies {
@@ -143,7 +145,8 @@ func (c *census) blindSpot(s *fsm.State) string {
 // candidates returns the copies other than the bound one that may hold the volume's current data.
 func (c *census) candidates(v fsm.Volume) []sup.VolumeCopy {
 	return slices.DeleteFunc(slices.Clone(c.copies[v.Key]), func(held sup.VolumeCopy) bool {
-		return held.State != sup.CopyActive || held.ID == v.Copy && held.Node == v.Node || slices.Contains(v.Retired, held.ID) && !c.outlived[held.ID]
+		return held.State != sup.CopyActive || held.ID == v.Copy && held.Node == v.Node ||
+			slices.Contains(v.Retired, held.ID) && !c.outlived[held.ID]
 	})
 }
 
@@ -189,7 +192,8 @@ func (c *census) ambiguity(v fsm.Volume) string {
 	if v.Copy == "" && len(found) == 0 { // its successor is on a node that is absent
 		for _, held := range c.copies[v.Key] {
 			if held.State == sup.CopyRetired && v.Version == 0 {
-				return fmt.Sprintf("volume %s has only the retired copy %s; start the node that has its successor, or "+remedy, v.Key, held.ID)
+				return fmt.Sprintf("volume %s has only the retired copy %s; start the node that has its successor, or "+
+					remedy, v.Key, held.ID)
 			}
 		}
 	}
@@ -222,7 +226,9 @@ func (l leader) commitOpen(ctx context.Context, c *census, q openRequest) (reply
 	if err != nil || len(reply.Bound) == 0 {
 		return reply, err
 	}
-	ok, err := l.server.Propose(ctx, service.Proposal{Command: fsm.Command{OpenVolumes: &fsm.OpenVolumes{User: q.User, Inc: q.Inc, Volumes: reply.Bound}}})
+	ok, err := l.server.Propose(ctx, service.Proposal{
+		Command: fsm.Command{OpenVolumes: &fsm.OpenVolumes{User: q.User, Inc: q.Inc, Volumes: reply.Bound}},
+	})
 	l.server.View(func(s *fsm.State) {
 		for i, want := range reply.Bound {
 			reply.Bound[i] = s.Volume(want.Key)
@@ -252,7 +258,8 @@ func (c *census) decide(s *fsm.State, q openRequest) (reply openReply, err error
 			return reply, conflict("%s", why)
 		}
 		if v.Node == q.Node && v.Copy != "" && c.lacks(v) { // a commit would fail the import that replaces the copy
-			return reply, conflict("volume %s: %s; mount its disk, or replace it with `supnode volumes import`", k, c.describe(s, v, nil).Problem)
+			return reply, conflict("volume %s: %s; mount its disk, or replace it with `supnode volumes import`",
+				k, c.describe(s, v, nil).Problem)
 		}
 		if v.Copy != "" {
 			reply.Bound = append(reply.Bound, v)
@@ -355,9 +362,13 @@ func (c *census) describe(s *fsm.State, v fsm.Volume, users []fsm.VolumeUser) su
 	case strayed >= 0:
 		info.Problem = fmt.Sprintf("node %s does not provide its copy, but %s", v.Node, c.strays[v.Key][strayed])
 	case !c.answered[v.Node] && s.Backup(v.Key).Last == 0:
-		info.Problem = fmt.Sprintf("node %s is down or does not answer; keep its disk, because the cluster knows no backup of the volume", v.Node)
+		info.Problem = fmt.Sprintf(
+			"node %s is down or does not answer; keep its disk, because the cluster knows no backup of the volume",
+			v.Node)
 	case !c.answered[v.Node]:
-		info.Problem = fmt.Sprintf("node %s is down or does not answer; if its disk is lost, run `supnode volumes restore %s --node NODE`", v.Node, v.Key)
+		info.Problem = fmt.Sprintf(
+			"node %s is down or does not answer; if its disk is lost, run `supnode volumes restore %s --node NODE`",
+			v.Node, v.Key)
 	default:
 		info.Problem = fmt.Sprintf("copy %s is missing on %s", v.Copy, v.Node)
 		if why := c.failures[v.Node]; why != "" {

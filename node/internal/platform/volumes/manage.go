@@ -47,12 +47,16 @@ func (s *Service) lookUpUnused(ctx context.Context, k sup.Key) (sup.VolumeInfo, 
 
 func recordOf(info sup.VolumeInfo) fsm.Volume {
 	return fsm.Volume{
-		Key: sup.Key{Supervisor: info.Supervisor, Child: info.Name}, Node: info.Node, Copy: info.Copy, Version: info.Version, Used: unixNano(info.LastUsed),
+		Key: sup.Key{Supervisor: info.Supervisor, Child: info.Name}, Node: info.Node,
+		Copy: info.Copy, Version: info.Version, Used: unixNano(info.LastUsed),
 	}
 }
 
 func notFound(k sup.Key, format string, args ...any) error {
-	return &sup.Problem{Code: sup.CodeVolumeNotFound, Name: k.String(), Detail: fmt.Sprintf(format, args...) + "; see `supnode volumes list`"}
+	return &sup.Problem{
+		Code: sup.CodeVolumeNotFound, Name: k.String(),
+		Detail: fmt.Sprintf(format, args...) + "; see `supnode volumes list`",
+	}
 }
 
 // rebind binds a volume to a copy and retires the others. It returns once the copy is active.
@@ -126,7 +130,8 @@ func (s *Service) Remove(ctx context.Context, k sup.Key, id string) (remaining s
 	}
 	v := recordOf(info)
 	if slices.ContainsFunc(info.Copies, func(c sup.VolumeCopy) bool { return c.ID == id && id == v.Copy && c.Node != v.Node }) {
-		return "", conflict("copy %s is also on another node than %s, to which it is bound; delete the unwanted directory by hand", id, v.Node)
+		return "",
+			conflict("copy %s is also on another node than %s, to which it is bound; delete the unwanted directory by hand", id, v.Node)
 	}
 	held := findCopy(info, id)
 	switch {
@@ -204,7 +209,9 @@ func (s *Service) Move(ctx context.Context, k sup.Key, to sup.NodeName) (_ sup.V
 	return s.replace(ctx, info, to, func(w io.Writer) error { return s.export(ctx, info, w) })
 }
 
-func (s *Service) replace(ctx context.Context, info sup.VolumeInfo, to sup.NodeName, write func(io.Writer) error) (sup.VolumeInfo, bool, error) {
+func (s *Service) replace(
+	ctx context.Context, info sup.VolumeInfo, to sup.NodeName, write func(io.Writer) error,
+) (sup.VolumeInfo, bool, error) {
 	staged, err := s.upload(ctx, recordOf(info), to, write)
 	if err != nil {
 		return info, false, err

@@ -210,7 +210,8 @@ func (s *store) finishInitial(dir string) error {
 		}
 	}
 	uid, gid := ownerOf(info)
-	if err = errors.Join(err, os.Chown(dir, uid, gid), os.Chmod(dir, info.Mode()), os.Chtimes(dir, time.Time{}, time.Now()), durable.Sync(dir)); err != nil {
+	if err = errors.Join(err, os.Chown(dir, uid, gid), os.Chmod(dir, info.Mode()),
+		os.Chtimes(dir, time.Time{}, time.Now()), durable.Sync(dir)); err != nil {
 		return fmt.Errorf("cannot move the image's files to %s: %w", dir, err)
 	}
 	return s.discard(initial)

@@ -216,7 +216,8 @@ func (s *Service) BindStaged(ctx context.Context, all []*Staged) error {
 	var failures []error
 	for _, v := range bindings {
 		if _, err := s.activate(ctx, v); err != nil {
-			failures = append(failures, fmt.Errorf("volume %s was replaced, but its new copy is not active yet: %s", v.Key, FailureOf(err).Cause))
+			failures = append(failures, fmt.Errorf("volume %s was replaced, but its new copy is not active yet: %s",
+				v.Key, FailureOf(err).Cause))
 		}
 	}
 	return errors.Join(failures...)

@@ -95,17 +95,19 @@ func newStore(root string, node sup.NodeName) *store {
 func (s *Service) serve() {
 	s.open.Serve()
 	s.list.Serve()
-	service.Handle(s.host, methodSurvey, service.ServersOnly, func(_ context.Context, _ sup.NodeName, q surveyRequest) (surveyReply, error) {
-		reply := s.store.survey(q)
-		if q.Sizes {
-			s.sizes.fill(reply.Copies)
-		}
-		return reply, nil
-	})
-	service.Handle(s.host, methodCopy, service.StrictRole(sup.RoleAdmin), func(_ context.Context, from sup.NodeName, q copyRequest) (string, error) {
-		ticket, err := s.serveCopy(from, q)
-		return ticket, s.localProblem(err)
-	})
+	service.Handle(s.host, methodSurvey, service.ServersOnly,
+		func(_ context.Context, _ sup.NodeName, q surveyRequest) (surveyReply, error) {
+			reply := s.store.survey(q)
+			if q.Sizes {
+				s.sizes.fill(reply.Copies)
+			}
+			return reply, nil
+		})
+	service.Handle(s.host, methodCopy, service.StrictRole(sup.RoleAdmin),
+		func(_ context.Context, from sup.NodeName, q copyRequest) (string, error) {
+			ticket, err := s.serveCopy(from, q)
+			return ticket, s.localProblem(err)
+		})
 }
 
 func (s *store) survey(q surveyRequest) (reply surveyReply) {

@@ -95,7 +95,13 @@ func (s *store) dir(k sup.Key) string { return s.path(string(k.Supervisor), stri
 // checkKey refuses a key that is not safe to use as a path.
 func checkKey(k sup.Key) error {
 	if !k.Supervisor.Valid() || !k.Child.Valid() {
-		return sup.InvalidSpec([]sup.FieldError{{Location: "volume", Message: fmt.Sprintf("%.300q is not a volume; use SUPERVISOR/NAME with a top-level supervisor", k.String())}})
+		return sup.InvalidSpec([]sup.FieldError{
+			{
+				Location: "volume",
+				Message: fmt.Sprintf("%.300q is not a volume; use SUPERVISOR/NAME with a top-level supervisor",
+					k.String()),
+			},
+		})
 	}
 	return nil
 }
@@ -351,7 +357,8 @@ func (s *store) isOutdated(v fsm.Volume) bool {
 func (s *store) locate(v fsm.Volume) (string, error) {
 	dir, err := s.follow(v, override{})
 	if err == nil && dir == "" {
-		err = fmt.Errorf("copy %s of volume %s is missing from %s, retired or out of date; mount its disk, or see `supnode volumes list`", v.Copy, v.Key, s.dir(v.Key))
+		err = fmt.Errorf("copy %s of volume %s is missing from %s, retired or out of date; mount its disk, or see `supnode volumes list`",
+			v.Copy, v.Key, s.dir(v.Key))
 	}
 	if err != nil {
 		return "", err

@@ -115,7 +115,10 @@ func unreachable(n sup.NodeName, err error) error {
 	if p := (*sup.Problem)(nil); errors.As(err, &p) {
 		return p
 	}
-	return &sup.Problem{Code: sup.CodeNodeUnreachable, Node: n, Detail: fmt.Sprintf("the connection to node %s failed: %s", n, peers.Describe(err))}
+	return &sup.Problem{
+		Code: sup.CodeNodeUnreachable, Node: n,
+		Detail: fmt.Sprintf("the connection to node %s failed: %s", n, peers.Describe(err)),
+	}
 }
 
 func (s *Service) serveCopy(from sup.NodeName, q copyRequest) (ticket string, err error) {

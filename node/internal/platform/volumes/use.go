@@ -90,7 +90,8 @@ func staleness(v fsm.Volume, held sup.VolumeCopy) string {
 		found = "were last used at " + held.LastUsed.UTC().Format(time.RFC3339)
 	}
 	return fmt.Sprintf("volume %s was last used at %s, but its files on %s %s; mount the current disk, "+
-		"or accept the older files with `supnode volumes bind %[1]s %[5]s`", v.Key, timeOf(v.Used).Format(time.RFC3339), v.Node, found, v.Copy)
+		"or accept the older files with `supnode volumes bind %[1]s %[5]s`",
+		v.Key, timeOf(v.Used).Format(time.RFC3339), v.Node, found, v.Copy)
 }
 
 func timeOf(unixNano int64) *time.Time {

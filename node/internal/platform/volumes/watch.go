@@ -75,7 +75,8 @@ func (l leader) reconcile(ctx context.Context) (blocked []string, settled bool) 
 		}
 	})
 	for _, v := range adopted {
-		ok, _ := l.server.Propose(ctx, service.Proposal{Command: fsm.Command{BindVolume: &fsm.BindVolume{Volume: v}}}) // a start adopts it otherwise
+		// a start adopts it otherwise
+		ok, _ := l.server.Propose(ctx, service.Proposal{Command: fsm.Command{BindVolume: &fsm.BindVolume{Volume: v}}})
 		settled = settled && ok
 	}
 	return blocked, settled

@@ -64,7 +64,8 @@ func (c *Group) limit() error {
 	if m := c.limits.Memory; m > 0 {
 		// An OOM kill takes the whole command, so that it crashes cleanly. Swap would only delay
 		// that.
-		list = append(list, setting{"memory.max", strconv.FormatInt(int64(m), 10), false}, setting{"memory.swap.max", "0", true}, setting{"memory.oom.group", "1", false})
+		list = append(list, setting{"memory.max", strconv.FormatInt(int64(m), 10), false},
+			setting{"memory.swap.max", "0", true}, setting{"memory.oom.group", "1", false})
 	}
 	if n := c.limits.CPUs; n > 0 {
 		list = append(list, setting{"cpu.max", fmt.Sprintf("%d %d", int64(n*cpuPeriod), cpuPeriod), false})

@@ -94,7 +94,8 @@ func limitFiles(pid int, most uint64) error {
 	}
 	for {
 		if _, failed := unix.Wait4(pid, nil, 0, nil); !errors.Is(failed, unix.EINTR) {
-			return fmt.Errorf("cannot set limits.open_files: %w; for a command of another user or group, supnode needs CAP_SYS_RESOURCE", err)
+			return fmt.Errorf(
+				"cannot set limits.open_files: %w; for a command of another user or group, supnode needs CAP_SYS_RESOURCE", err)
 		}
 	}
 }

@@ -69,11 +69,13 @@ func (l *Logs) removeOldest(logs []*oldLog, total int64, now time.Time) (failure
 			continue
 		}
 		total -= old.size
-		l.logger.Info("removed an old log", "log", old.path, "bytes", old.size, "last_written", old.last.UTC().Format(time.RFC3339), "too_old", aged)
+		l.logger.Info("removed an old log",
+			"log", old.path, "bytes", old.size, "last_written", old.last.UTC().Format(time.RFC3339), "too_old", aged)
 	}
 	if failure == nil && total > most {
 		failure = errors.New("the logs of running commands exceed exec.logs.max_total; lower exec.logs.max_size or max_files")
-		l.logger.Warn("logs of running commands exceed exec.logs.max_total; lower exec.logs.max_size or max_files", "bytes", total, "max_total", most)
+		l.logger.Warn("logs of running commands exceed exec.logs.max_total; lower exec.logs.max_size or max_files",
+			"bytes", total, "max_total", most)
 	}
 	return failure
 }

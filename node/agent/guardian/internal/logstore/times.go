@@ -128,7 +128,8 @@ func (t *lineTimes) add(from int64, length int, at time.Time) error {
 		t.count, t.last = 0, span{}
 	}
 	s := span{from: from, length: uint16(length), at: at.UnixMilli()}
-	if whole := int(t.last.length) + length; t.count > 0 && s.at == t.last.at && s.from == t.last.from+int64(t.last.length) && whole <= 1<<16-1 {
+	if whole := int(t.last.length) + length; t.count > 0 && s.at == t.last.at &&
+		s.from == t.last.from+int64(t.last.length) && whole <= 1<<16-1 {
 		s.from, s.length = t.last.from, uint16(whole)
 		t.count--
 	}

@@ -50,7 +50,8 @@ func clearSigmask(pid int, bits uint64) error {
 	}
 	var mask uint64
 	access := func(request uintptr) {
-		if _, _, errno := unix.Syscall6(unix.SYS_PTRACE, request, uintptr(pid), unsafe.Sizeof(mask), uintptr(unsafe.Pointer(&mask)), 0, 0); errno != 0 {
+		if _, _, errno := unix.Syscall6(unix.SYS_PTRACE, request, uintptr(pid), unsafe.Sizeof(mask),
+			uintptr(unsafe.Pointer(&mask)), 0, 0); errno != 0 {
 			err = errno
 		}
 	}

@@ -88,7 +88,8 @@ func Query(flags uint16, local, remote netip.AddrPort, device uint32) (list []Li
 		fd = int(spare.Swap(0))
 	}
 	if fd == 0 {
-		if fd, err = unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_SOCK_DIAG); err != nil {
+		if fd, err = unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK,
+			unix.NETLINK_SOCK_DIAG); err != nil {
 			return nil, err
 		}
 	}
