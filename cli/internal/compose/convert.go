@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/cli/internal/compose/cause"
+	"github.com/supnode/supnode/cli/internal/compose/classify"
 	"github.com/supnode/supnode/cli/internal/compose/keys"
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/internal/yamlfile"
@@ -173,7 +174,7 @@ func (c *converter) checkProject() {
 	if found := c.find("version"); len(found) > 0 {
 		c.warn(found[0], "version is ignored: %s", keys.Rules["version"].Reason)
 	}
-	if !isDefault(c.model["models"]) {
+	if !classify.IsDefault(c.model["models"]) {
 		c.refuse(c.at("models"), "models is not supported: %s", keys.Rules["models"].Reason)
 	}
 	if len(c.services) == 0 { // applying it would remove every service

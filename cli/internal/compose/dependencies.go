@@ -8,6 +8,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/supnode/supnode/cli/internal/compose/cause"
+	"github.com/supnode/supnode/cli/internal/compose/classify"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -32,16 +33,11 @@ func (s *service) mustComplete() bool {
 	return s.awaitedAs(types.ServiceConditionCompletedSuccessfully) != nil
 }
 
-func healthcheckOf(config types.ServiceConfig) (h types.HealthCheckConfig, disabled bool) {
-	h = *cmp.Or(config.HealthCheck, &h)
-	return h, h.Disable || len(h.Test) > 0 && h.Test[0] == "NONE"
-}
-
 // awaitsHealth reports whether the health check becomes ready. That withholds traffic, which Compose does
 // not, so the image's own check needs a reason: a dependent service, or a rollout that must keep a replica
 // serving. A worker often has the image of a web server, whose check it would never pass.
 func (s *service) awaitsHealth() bool {
-	h, disabled := healthcheckOf(s.config)
+	h, disabled := classify.Healthcheck(s.config)
 	judgesRollout := s.isReplicated() || s.config.HealthCheck != nil && !s.known.Legacy
 	return !disabled && !s.secretCheck && !s.inactive && !s.mustComplete() && !s.isScheduled() && s.extra["ready"] == nil &&
 		(s.awaitedAs(types.ServiceConditionHealthy) != nil || judgesRollout && (len(h.Test) > 0 || s.image.Healthcheck != nil))
@@ -68,7 +64,7 @@ func (s *service) convertDependencies() {
 	s.after = slices.Compact(s.after)
 	s.child.set("after", s.after)
 
-	h, disabled := healthcheckOf(s.config)
+	h, disabled := classify.Healthcheck(s.config)
 	switch waiter := s.awaitedAs(types.ServiceConditionHealthy); {
 	case waiter != nil && !s.inactive && !s.awaitsHealth() && s.extra["ready"] == nil:
 		waiter.blame(cause.NeverHealthy, s.Name)

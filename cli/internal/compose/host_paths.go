@@ -2,13 +2,13 @@ package compose
 
 import (
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/supnode/supnode/cli/internal/compose/cause"
+	"github.com/supnode/supnode/cli/internal/compose/classify"
 	"github.com/supnode/supnode/cli/internal/compose/keys"
 	"github.com/supnode/supnode/cli/internal/compose/localdir"
 )
@@ -17,31 +17,15 @@ import (
 // removal of the project, and next to its other volumes.
 const hostPathsVolume, hostPathsOrigin = "host-paths", "the marker of the host paths"
 
-// sameOnEveryNode lists the paths that hold no data, which files often mount without :ro.
-var sameOnEveryNode = []string{"/etc/localtime", "/etc/timezone", "/dev/null", "/dev/urandom", "/dev/random"}
-
-var (
-	// systemPath matches the paths that a service may as well read on any node.
-	systemPath   = regexp.MustCompile(`^/(usr|lib|lib64|bin|sbin|proc|sys|dev|etc/(ssl/certs|passwd|group))(/|$)`)
-	engineSocket = regexp.MustCompile(`/(docker|podman)\.sock$`)
-)
-
-// isHostData reports whether a mount is a host path whose content differs between nodes.
-func isHostData(v types.ServiceVolumeConfig) bool {
-	source := path.Clean(v.Source)
-	return v.Type == types.VolumeTypeBind && path.IsAbs(source) && !engineSocket.MatchString(source) &&
-		!slices.Contains(sameOnEveryNode, source) && !(v.ReadOnly && systemPath.MatchString(source))
-}
-
 // staysWithHostPath reports whether a mount makes the service a user of hostPathsVolume. A pinned service is
 // one only to bring along those that share the path and are not pinned.
 func (s *service) staysWithHostPath(v types.ServiceVolumeConfig) bool {
 	overlaps := func(w types.ServiceVolumeConfig) bool {
 		a, b := path.Clean(v.Source)+"/", path.Clean(w.Source)+"/"
-		return isHostData(w) && !(w.ReadOnly && s.known.Legacy) && (strings.HasPrefix(a, b) || strings.HasPrefix(b, a))
+		return classify.IsHostData(w) && !(w.ReadOnly && s.known.Legacy) && (strings.HasPrefix(a, b) || strings.HasPrefix(b, a))
 	}
 	single := !s.isReplicated() && s.extra["replace_after"] == nil
-	return isHostData(v) && single && !s.accepts(hostPathsVolume) && slices.ContainsFunc(s.services, func(other *service) bool {
+	return classify.IsHostData(v) && single && !s.accepts(hostPathsVolume) && slices.ContainsFunc(s.services, func(other *service) bool {
 		return !other.isPinned() && slices.ContainsFunc(other.config.Volumes, overlaps)
 	})
 }
@@ -49,10 +33,10 @@ func (s *service) staysWithHostPath(v types.ServiceVolumeConfig) bool {
 func (s *service) mountHostPath(at entry, v types.ServiceVolumeConfig) {
 	source := path.Clean(v.Source)
 	switch {
-	case engineSocket.MatchString(source):
+	case classify.IsEngineSocket(source):
 		s.unsupported(at, path.Base(source), keys.NoSocket)
 		return
-	case !isHostData(v):
+	case !classify.IsHostData(v):
 		v.ReadOnly = true
 	case s.namesNode(), s.accepts(hostPathsVolume):
 	case s.staysWithHostPath(v):

@@ -1,11 +1,11 @@
 package compose
 
 import (
-	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/supnode/supnode/cli/internal/compose/cause"
+	"github.com/supnode/supnode/cli/internal/compose/classify"
 	"github.com/supnode/supnode/cli/internal/compose/keys"
 )
 
@@ -25,10 +25,10 @@ func (s *service) checkKeys(value any, pattern string, path []string) {
 		path := append(slices.Clip(path), key)
 		name := strings.Join(path[2:], ".")
 		switch {
-		case !known && strings.HasPrefix(key, "x-"), r.Kind != keys.Converted && isDefault(fields[key]):
+		case !known && strings.HasPrefix(key, "x-"), r.Kind != keys.Converted && classify.IsDefault(fields[key]):
 		case !known:
 			s.refuse(s.at(path...), "%s is not supported", name)
-		case name == "extra_hosts" && onlyNamesGateway(s.config):
+		case name == "extra_hosts" && classify.OnlyNamesGateway(s.config):
 		case name == "volumes.bind.propagation" && fields[key] == "rprivate": // the default
 		case r.Kind == keys.Refused:
 			s.unsupported(s.at(path...), name, r.Reason)
@@ -46,13 +46,4 @@ func (s *service) unsupported(at entry, feature, reason string) {
 		s.blame(cause.Unsupported, feature)
 		s.refuse(at, "%s is not supported: %s (to run without it, add %[1]s to x-supnode.accept)", feature, reason)
 	}
-}
-
-// isDefault reports whether a value is false or empty, as in privileged: false.
-func isDefault(value any) bool {
-	switch v := reflect.ValueOf(value); v.Kind() {
-	case reflect.Map, reflect.Slice, reflect.String:
-		return v.Len() == 0
-	}
-	return value == nil || value == false
 }

@@ -8,9 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/compose-spec/compose-go/v2/types"
-
 	"github.com/supnode/supnode/cli/internal/compose/cause"
+	"github.com/supnode/supnode/cli/internal/compose/classify"
 	"github.com/supnode/supnode/cli/internal/compose/keys"
 )
 
@@ -69,11 +68,6 @@ func (s *service) convertNetwork() {
 	}
 }
 
-// onlyNamesGateway reports whether extra_hosts asks only for a name that every private container has.
-func onlyNamesGateway(config types.ServiceConfig) bool {
-	return config.NetworkMode != "host" && slices.Equal(config.ExtraHosts.AsList(":"), []string{"host.docker.internal:host-gateway"})
-}
-
 // aliases returns the other names under which Docker's resolver would know the service.
 func (s *service) aliases() []string {
 	names := []string{s.config.ContainerName}
@@ -110,7 +104,7 @@ func (s *service) convertPorts() {
 		at := s.item(fmt.Sprint(p.Target), s.path("ports")...)
 		first, _, isRange := strings.Cut(p.Published, "-")
 		switch {
-		case isHTTP3(p, s.config.Ports) && !s.accepts("udp"):
+		case classify.IsHTTP3(p, s.config.Ports) && !s.accepts("udp"):
 			s.warn(at, "port 443/udp of %s is not published, so browsers use its TCP port instead of HTTP/3", s.Name)
 			continue
 		case p.Protocol != "" && p.Protocol != "tcp":
@@ -125,13 +119,6 @@ func (s *service) convertPorts() {
 		publish = append(publish, object{{"listen", net.JoinHostPort(cmp.Or(p.HostIP, anyAddress), first)}, {"port", p.Target}})
 	}
 	s.child.set("publish", publish)
-}
-
-// isHTTP3 reports whether a port is the UDP counterpart of a published HTTPS port.
-func isHTTP3(p types.ServicePortConfig, all []types.ServicePortConfig) bool {
-	return p.Protocol == "udp" && p.Target == 443 && slices.ContainsFunc(all, func(other types.ServicePortConfig) bool {
-		return other.Protocol == "tcp" && other.Target == p.Target && other.Published == p.Published
-	})
 }
 
 // completeRoute gives the route of x-supnode the service's only port. Otherwise the node would assign PORT.

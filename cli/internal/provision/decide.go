@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/supnode/supnode/cli/internal/provision/yamledit"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -432,7 +433,7 @@ func (d *decider) planFiles(c *Change) (err error) {
 		files.Config = string(nodeConfig(c.Node, c.servers, shared))
 	}
 	if c.Fresh && !c.Server { // the directory may be that of a former server
-		files.Config = withoutBlock(files.Config, "secrets")
+		files.Config = yamledit.WithoutBlock(files.Config, "secrets")
 	}
 	current := files.settings()
 	c.Containers = current.runsContainers()

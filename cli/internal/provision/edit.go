@@ -5,11 +5,10 @@ import (
 	"fmt"
 	"net"
 	"reflect"
-	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 
+	"github.com/supnode/supnode/cli/internal/provision/yamledit"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -109,10 +108,10 @@ func moveListener(listen string, from, to Host) string {
 // file. It parses each result, and fails unless exactly that setting has changed.
 func applyEdits(text string, edits []edit) (string, error) {
 	for _, e := range edits {
-		edited := e.apply(text)
+		edited := yamledit.Set(text, e.block, e.key, e.value)
 		var want, got, alone map[string]any
 		err := cmp.Or(parseYAML(ConfigFile, []byte(text), &want), parseYAML(ConfigFile, []byte(edited), &got),
-			parseYAML(ConfigFile, []byte(e.format("")), &alone))
+			parseYAML(ConfigFile, []byte(yamledit.Format("", e.key, e.value)), &alone))
 		if block, ok := want[e.block].(map[string]any); ok {
 			block[e.key] = alone[e.key]
 		} else if want != nil {
@@ -125,72 +124,4 @@ func applyEdits(text string, edits []edit) (string, error) {
 		text = edited
 	}
 	return text, nil
-}
-
-func (e edit) format(indent string) string {
-	if !strings.HasSuffix(e.value, "\n") {
-		return indent + e.key + ": " + e.value + "\n"
-	}
-	text := indent + e.key + ":\n"
-	for line := range strings.Lines(e.value) {
-		text += indent + "  " + line
-	}
-	return text
-}
-
-var comment = regexp.MustCompile(`(?:^|\s)(#.*)`)
-
-// apply replaces the lines of the setting but keeps their comments, or adds the setting to the end of its block.
-func (e edit) apply(text string) string {
-	text = strings.TrimSuffix(text, "\n") + "\n"
-	lines := slices.Collect(strings.Lines(text))
-	start, end := findKey(lines, "", e.block)
-	if start == end {
-		return text + "\n" + e.block + ":\n" + e.format("  ")
-	}
-	start++
-	block, indent := lines[start:end], "  "
-	if i := slices.IndexFunc(block, hasContent); i >= 0 {
-		indent = strings.TrimSuffix(block[i], strings.TrimLeft(block[i], " "))
-	}
-	from, to := findKey(block, indent, e.key)
-	var replacement []string
-	for _, line := range block[from:to] {
-		if match := comment.FindStringSubmatch(line); match != nil {
-			replacement = append(replacement, indent+match[1]+"\n")
-		}
-	}
-	replacement = append(replacement, e.format(indent))
-	return strings.Join(slices.Replace(lines, start+from, start+to, replacement...), "")
-}
-
-// withoutBlock removes a top-level key and its value.
-func withoutBlock(text, block string) string {
-	lines := slices.Collect(strings.Lines(text))
-	start, end := findKey(lines, "", block)
-	return strings.Join(slices.Delete(lines, start, end), "")
-}
-
-// findKey returns the range of the lines of a key and its value, or an empty range at the end.
-func findKey(lines []string, indent, key string) (start, end int) {
-	start = slices.IndexFunc(lines, func(line string) bool { return strings.HasPrefix(line, indent+key+":") })
-	if start < 0 {
-		return len(lines), len(lines)
-	}
-	end = start + 1
-	for i := end; i < len(lines); i++ {
-		switch line := lines[i]; {
-		case !hasContent(line):
-		case strings.HasPrefix(line, indent+" "), strings.HasPrefix(line, indent+"- "):
-			end = i + 1
-		default:
-			return start, end
-		}
-	}
-	return start, end
-}
-
-func hasContent(line string) bool {
-	line = strings.TrimSpace(line)
-	return line != "" && line[0] != '#'
 }

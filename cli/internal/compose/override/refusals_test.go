@@ -1,4 +1,4 @@
-package deploycmd
+package override
 
 import "testing"
 
@@ -11,7 +11,7 @@ func TestHostPathIsRefusedOnlyIfEveryNodeSaysSo(t *testing.T) {
 		first + "; each of n2, n3 reports: volume /mnt/db is not allowed on this node; add it (now: /a, /b)": true,
 		first + "; n2: image x is not allowed on this node":                                                  false,
 	} {
-		if got := allNodesRefusePath(refusal); got != want {
+		if got := AllNodesRefusePath(refusal); got != want {
 			t.Errorf("%q: got %t", refusal, got)
 		}
 	}

@@ -1,0 +1,58 @@
+// Package classify answers the questions about a value in a Compose file that do not depend on its conversion.
+package classify
+
+import (
+	"cmp"
+	"path"
+	"reflect"
+	"regexp"
+	"slices"
+
+	"github.com/compose-spec/compose-go/v2/types"
+)
+
+// sameOnEveryNode lists the paths that hold no data, which files often mount without :ro.
+var sameOnEveryNode = []string{"/etc/localtime", "/etc/timezone", "/dev/null", "/dev/urandom", "/dev/random"}
+
+var (
+	// systemPath matches the paths that a service may as well read on any node.
+	systemPath   = regexp.MustCompile(`^/(usr|lib|lib64|bin|sbin|proc|sys|dev|etc/(ssl/certs|passwd|group))(/|$)`)
+	engineSocket = regexp.MustCompile(`/(docker|podman)\.sock$`)
+)
+
+// IsHostData reports whether a mount is a host path whose content differs between nodes.
+func IsHostData(v types.ServiceVolumeConfig) bool {
+	source := path.Clean(v.Source)
+	return v.Type == types.VolumeTypeBind && path.IsAbs(source) && !engineSocket.MatchString(source) &&
+		!slices.Contains(sameOnEveryNode, source) && !(v.ReadOnly && systemPath.MatchString(source))
+}
+
+// IsEngineSocket reports whether a host path is the socket of Docker or Podman.
+func IsEngineSocket(source string) bool { return engineSocket.MatchString(source) }
+
+// OnlyNamesGateway reports whether extra_hosts asks only for a name that every private container has.
+func OnlyNamesGateway(config types.ServiceConfig) bool {
+	return config.NetworkMode != "host" && slices.Equal(config.ExtraHosts.AsList(":"), []string{"host.docker.internal:host-gateway"})
+}
+
+// IsHTTP3 reports whether a port is the UDP counterpart of a published HTTPS port.
+func IsHTTP3(p types.ServicePortConfig, all []types.ServicePortConfig) bool {
+	return p.Protocol == "udp" && p.Target == 443 && slices.ContainsFunc(all, func(other types.ServicePortConfig) bool {
+		return other.Protocol == "tcp" && other.Target == p.Target && other.Published == p.Published
+	})
+}
+
+// Healthcheck returns the health check of a service, which is empty if the service has none.
+func Healthcheck(config types.ServiceConfig) (h types.HealthCheckConfig, disabled bool) {
+	h = *cmp.Or(config.HealthCheck, &h)
+	return h, h.Disable || len(h.Test) > 0 && h.Test[0] == "NONE"
+}
+
+// IsDefault reports whether a value is false or empty, as in privileged: false.
+func IsDefault(value any) bool {
+	switch v := reflect.ValueOf(value); v.Kind() {
+	case reflect.Map, reflect.Slice, reflect.String:
+		return v.Len() == 0
+	}
+	return value == nil || value == false
+}
