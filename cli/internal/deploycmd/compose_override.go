@@ -2,16 +2,12 @@ package deploycmd
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/supnode/supnode/cli/internal/compose/override"
 	"github.com/supnode/supnode/internal/yamlfile"
-	"github.com/supnode/supnode/supervisor"
 )
 
 // withOverride adds an override file to an error of f, if f is a Compose project and such a file helps.
