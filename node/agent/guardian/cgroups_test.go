@@ -47,21 +47,24 @@ func TestCommandGetsOwnCgroup(t *testing.T) {
 	}
 	r.Kill(agent.Kill{Key: s.Key, Inc: s.Inc})
 	if e := r.waitEnd(s); e.Reason != sup.ExitKilled {
-		t.Errorf("%+v", e)
+		t.Errorf("the killed command ended with %+v, want the reason %s", e, sup.ExitKilled)
 	}
 	await.True(t, "only the guardian's cgroup is left", func() bool { return len(groups()) == 1 })
 	missing := r.start(Program{Command: "/bin/sh", Dir: "/", Args: []string{"-c", "exit 3"}})
 	if e := r.waitEnd(missing); e.Detail != "exit status 3" {
-		t.Errorf("%+v", e)
+		t.Errorf(`the command ended with %+v, want the detail "exit status 3"`, e)
 	}
 	again := r.start(p)
 	r.waitStarted(again)
 	guardian, err := os.FindProcess(r.guardianPID(0))
-	if err != nil || guardian.Kill() != nil {
-		t.Fatal(err)
+	switch {
+	case err != nil:
+		t.Fatalf("cannot find the guardian: %v", err)
+	case guardian.Kill() != nil:
+		t.Fatalf("cannot kill the guardian, process %d", guardian.Pid)
 	}
 	if e := r.waitEnd(again); e.Detail != "guardian lost" {
-		t.Errorf("%+v", e)
+		t.Errorf(`the command of the killed guardian ended with %+v, want the detail "guardian lost"`, e)
 	}
 	await.True(t, "the cgroup is removed", func() bool { return len(groups()) <= 1 })
 }
@@ -103,8 +106,11 @@ func TestUnenforceableLimits(t *testing.T) {
 		t.Run(want, func(t *testing.T) {
 			r := newRig(t, func(c *Config) { inCgroup(c, where) })
 			s := r.start(Program{Command: "/bin/true", Limits: limits})
-			if e := r.waitEnd(s); !e.InitFailed || e.Reason != sup.ExitError || !strings.Contains(e.Detail, want) {
-				t.Errorf("%s: %+v, want %q", where, e, want)
+			switch e := r.waitEnd(s); {
+			case !e.InitFailed || e.Reason != sup.ExitError:
+				t.Errorf("with the cgroup %s, the command ended with %+v, want a failed start with an error", where, e)
+			case !strings.Contains(e.Detail, want):
+				t.Errorf("with the cgroup %s, the detail is %q, want it to contain %q", where, e.Detail, want)
 			}
 			for _, none := range []*sup.Limits{nil, {}} {
 				if e := r.waitEnd(r.start(Program{Command: "/bin/true", Limits: none})); e.Reason != sup.ExitNormal {
@@ -176,7 +182,7 @@ func TestCommandMayCreateCgroups(t *testing.T) {
 	r, dir, enter := confinedRig(t)
 	s := r.shell(enter + `mkdir -p a/b; setsid sleep 1000 & echo $! > a/b/cgroup.procs; echo 1 > a/cgroup.freeze; exit 7`)
 	if e := r.waitEnd(s); e.Detail != "exit status 7" {
-		t.Errorf("%+v", e)
+		t.Errorf(`the command that created cgroups ended with %+v, want the detail "exit status 7"`, e)
 	}
 	await.True(t, "its cgroups are removed", func() bool { left, _ := filepath.Glob(dir + "/*/own-*"); return len(left) == 0 })
 	if err := os.MkdirAll(filepath.Join(dir, "supnode-"+r.nodeID, "guardian-1", "a", "b"), 0o755); err != nil {
@@ -200,6 +206,6 @@ func TestNothingStartsInFrozenCgroup(t *testing.T) {
 		return c, errors.Join(err, os.WriteFile(freeze, []byte("1"), 0))
 	}
 	if e := r.waitEnd(r.shell("true")); !strings.Contains(e.Detail, "cgroup is frozen") {
-		t.Errorf("%+v", e)
+		t.Errorf(`the command ended with %+v, want a detail that contains "cgroup is frozen"`, e)
 	}
 }

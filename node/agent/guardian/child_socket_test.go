@@ -27,7 +27,8 @@ func TestChildSocketPermissions(t *testing.T) {
 	path, told := strings.CutPrefix(runs.Env[0], envChildSocket+"=")
 	info, err := os.Stat(path)
 	if err != nil || !told {
-		t.Fatalf("%q: %v", runs.Env, err)
+		t.Fatalf("the environment is %q (stat: %v), want %s first, naming an existing socket",
+			runs.Env, err, envChildSocket)
 	}
 	if is := info.Sys().(*syscall.Stat_t); is.Uid != uid || info.Mode().Perm() != 0o600 {
 		t.Errorf("socket has owner %d and mode %s, want owner %d and mode 0600", is.Uid, info.Mode(), uid)

@@ -90,8 +90,11 @@ func TestGuardianIgnoresSignals(t *testing.T) {
 	}
 	for _, name := range []string{"comm", "cmdline"} {
 		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", l.guardian, name))
-		if err != nil || strings.Contains(string(text), "supnode") || !strings.Contains(string(text), wire.ProcessName) {
-			t.Errorf("%s: %q, %v", name, text, err)
+		switch {
+		case err != nil:
+			t.Errorf("cannot read the guardian's %s: %v", name, err)
+		case strings.Contains(string(text), "supnode") || !strings.Contains(string(text), wire.ProcessName):
+			t.Errorf(`the guardian's %s is %q, want it to contain %q and not "supnode"`, name, text, wire.ProcessName)
 		}
 	}
 }
@@ -130,8 +133,11 @@ func TestA6GuardianLoss(t *testing.T) {
 		}
 	}
 	for _, s := range spawns {
-		if e := r.waitEnd(s); e.Reason != sup.ExitError || e.Detail != "guardian lost" || e.InitFailed {
-			t.Errorf("%+v", e)
+		switch e := r.waitEnd(s); {
+		case e.Reason != sup.ExitError || e.Detail != "guardian lost":
+			t.Errorf(`the command ended with %+v, want the reason %s and the detail "guardian lost"`, e, sup.ExitError)
+		case e.InitFailed:
+			t.Errorf("the command ended with %+v, want InitFailed = false", e)
 		}
 	}
 	again := r.shell("exec sleep 1000") // waits for the next guardian, in the same session
@@ -162,8 +168,11 @@ func TestP1LeftoversDie(t *testing.T) {
 	}
 	began := time.Now()
 	killed, err := KillLeftovers(t.Context(), l.nodeID)
-	if err != nil || killed == 0 || alive(pid) {
-		t.Errorf("killed %d, %v; alive %v", killed, err, alive(pid))
+	switch {
+	case err != nil || killed == 0:
+		t.Errorf("KillLeftovers() = %d, %v; want at least one process killed and no error", killed, err)
+	case alive(pid):
+		t.Errorf("process %d is alive after KillLeftovers, want it dead", pid)
 	}
 	t.Logf("%d leftovers of %d processes killed in %v", killed, len(proc.PIDs()), time.Since(began))
 }
@@ -252,7 +261,7 @@ func TestCloseLeavesListenerUsable(t *testing.T) {
 	}()
 	listener.Close() // would hang if duplicating the socket had made it blocking
 	if err := <-accepted; !errors.Is(err, net.ErrClosed) {
-		t.Error(err)
+		t.Errorf("Accept on the closed listener returned %v, want %v", err, net.ErrClosed)
 	}
 	c, err := net.Dial("tcp", listener.Addr().String())
 	if err != nil {

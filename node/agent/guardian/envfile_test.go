@@ -43,7 +43,7 @@ func TestEnvFileIsReadAtEachStart(t *testing.T) {
 	}
 	program.Command = "sh" // looked up in the PATH that the file sets
 	if e := r.waitEnd(r.start(program)); !strings.Contains(e.Detail, `is not in PATH (/nowhere)`) {
-		t.Errorf("%+v", e)
+		t.Errorf(`starting sh ended with %+v, want a detail that contains "is not in PATH (/nowhere)"`, e)
 	}
 }
 
@@ -65,8 +65,11 @@ func TestEnvFileErrorsSuggestRemedy(t *testing.T) {
 			t.Fatal(err)
 		}
 		e := r.waitEnd(r.start(Program{Command: "/bin/true", EnvFile: []string{path}}))
-		if !e.InitFailed || e.Reason != sup.ExitError || !strings.Contains(e.Detail, want) || strings.Contains(e.Detail, "hunter2") {
-			t.Errorf("%+v, want %q", e, want)
+		switch {
+		case !e.InitFailed || e.Reason != sup.ExitError:
+			t.Errorf("the command ended with %+v, want a failed start with an error", e)
+		case !strings.Contains(e.Detail, want) || strings.Contains(e.Detail, "hunter2"):
+			t.Errorf("the detail is %q, want it to contain %q and no text of the file", e.Detail, want)
 		}
 	}
 }

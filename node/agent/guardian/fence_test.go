@@ -59,7 +59,7 @@ func TestA3EverythingDiesAtDeadline(t *testing.T) {
 	}
 	for _, s := range spawns {
 		if e := r.waitEnd(s); e.Reason != sup.ExitKilled || e.Detail != leaseOver {
-			t.Errorf("%+v", e)
+			t.Errorf("at the deadline, the command ended with %+v, want it killed with the detail %q", e, leaseOver)
 		}
 	}
 	lapses := 0
@@ -67,7 +67,7 @@ func TestA3EverythingDiesAtDeadline(t *testing.T) {
 		if e, is := e.(agent.GuardianLapsed); is {
 			lapses++
 			if e.Session != r.session {
-				t.Errorf("%+v", e)
+				t.Errorf("the lapse names the session %v, want %v", e.Session, r.session)
 			}
 		}
 	}
@@ -78,7 +78,8 @@ func TestA3EverythingDiesAtDeadline(t *testing.T) {
 		r.lease(time.Hour)
 		s := r.shell("exec sleep 1000")
 		if e := r.waitEnd(s); e.Reason != sup.ExitKilled || r.started(s) {
-			t.Errorf("%+v", e)
+			t.Errorf("a spawn after the lapse ended with %+v (started: %t), want it killed without a start",
+				e, r.started(s))
 		}
 	})
 	t.Run("a new session can start commands", func(t *testing.T) {
@@ -94,7 +95,7 @@ func TestA3EverythingDiesAtDeadline(t *testing.T) {
 		former := spawnOf(sup.Session{Gen: 1, Seq: 1}, "former", 10_000, Program{Command: "/bin/sleep", Args: []string{"1000"}})
 		r.Spawn(former)
 		if e := r.waitEnd(former); e.Reason != sup.ExitKilled || r.started(former) {
-			t.Errorf("%+v", e)
+			t.Errorf("the spawn ended with %+v (started: %t), want it killed without a start", e, r.started(former))
 		}
 	})
 }
@@ -114,7 +115,7 @@ func TestA6RenewalAfterTimerExpiryLapses(t *testing.T) {
 	await.True(t, "the lapse is reported", func() bool { return r.count(agent.GuardianLapsed{}) == 1 })
 	_ = syscall.Kill(g, syscall.SIGCONT)
 	if e := r.waitEnd(s); e.Reason != sup.ExitKilled {
-		t.Errorf("%+v", e)
+		t.Errorf("after the late renewal, the command ended with %+v, want the reason %s", e, sup.ExitKilled)
 	}
 }
 
@@ -147,7 +148,7 @@ func TestFenceKillsEverythingAtOnce(t *testing.T) {
 	pid := waitTicks(t, file)
 	r.Fence()
 	if e := r.waitEnd(s); e.Reason != sup.ExitKilled {
-		t.Errorf("%+v", e)
+		t.Errorf("after Fence, the command ended with %+v, want the reason %s", e, sup.ExitKilled)
 	}
 	if alive(pid) || r.count(agent.GuardianLapsed{}) != 0 {
 		t.Errorf("alive %v, events: %v", alive(pid), r.seen())
@@ -239,8 +240,13 @@ func TestA3LateGuardianIsSparedIfAllProcessesAreKilled(t *testing.T) {
 	}
 	must(0, syscall.Kill(g, syscall.SIGCONT))
 	r.waitEnd(fenced.spawn)
-	if !alive(g) || !alive(kept.worker) || alive(fenced.worker) {
-		t.Errorf("alive: the guardian %t, the keep command %t, the fenced one %t", alive(g), alive(kept.worker), alive(fenced.worker))
+	switch {
+	case !alive(g):
+		t.Error("the guardian is dead after the fence, want it alive")
+	case !alive(kept.worker):
+		t.Error("the worker of the keep command is dead after the fence, want it alive")
+	case alive(fenced.worker):
+		t.Error("the worker of the fenced command is alive after the fence, want it dead")
 	}
 }
 

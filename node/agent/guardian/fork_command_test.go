@@ -23,7 +23,7 @@ func TestInitialProcessAttributes(t *testing.T) {
 		out := filepath.Join(r.dir, name)
 		p.Command, p.Args = "/bin/sh", []string{"-c", "(umask; ulimit -n; ulimit -Hn) | tr '\\n' ' ' > " + out}
 		if e := r.waitEnd(r.start(p)); e.Reason != sup.ExitNormal {
-			t.Fatalf("%s: %+v", name, e)
+			t.Fatalf("the command %s ended with %+v, want the reason %s", name, e, sup.ExitNormal)
 		}
 		text, err := os.ReadFile(out)
 		if err != nil {
@@ -62,7 +62,8 @@ func TestStopSignalToMainProcess(t *testing.T) {
 		await.True(t, "the worker is up", func() bool { _, err := os.Stat(up); return err == nil })
 		stopIn(r, time.Minute)(s)
 		if e := r.waitEnd(s); e.Reason != sup.ExitShutdown {
-			t.Errorf("%s: %+v", to, e)
+			t.Errorf("after a stop signal to %s, the command ended with %+v, want the reason %s",
+				to, e, sup.ExitShutdown)
 		}
 		if text, _ := os.ReadFile(done); strings.TrimSpace(string(text)) != want {
 			t.Errorf("%s: the worker wrote %q, want %q", to, text, want)

@@ -52,7 +52,7 @@ func TestCommandsBeginWithoutBlockedSignals(t *testing.T) {
 	// A shell could unblock them itself.
 	r.waitEnd(r.start(Program{Command: "sed", Args: []string{"-n", "/SigBlk/w " + out, "/proc/self/status"}}))
 	if text, _ := os.ReadFile(out); string(text) != "SigBlk:\t0000000000000000\n" {
-		t.Errorf("%q", text)
+		t.Errorf("the command's signal mask is %q, want no blocked signal", text)
 	}
 	const masked = "SUPNODE_TEST_MASKED"
 	if os.Getenv(masked) != "" {

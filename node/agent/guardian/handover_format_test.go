@@ -149,8 +149,11 @@ func TestHandoverFixturesStayReadable(t *testing.T) {
 		if err == nil {
 			err = h.Get(runnerPart, &s)
 		}
-		if err != nil || len(s.Tasks) != 1 || s.Tasks[0].Running.Notify.Status != "x" {
-			t.Errorf("version %d: %v, %+v", version, err, s)
+		switch {
+		case err != nil:
+			t.Errorf("cannot read the handover of version %d: %v", version, err)
+		case len(s.Tasks) != 1 || s.Tasks[0].Running.Notify.Status != "x":
+			t.Errorf(`the handover of version %d holds %+v, want one task with the status "x"`, version, s)
 		}
 	}
 }

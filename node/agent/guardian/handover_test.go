@@ -265,8 +265,14 @@ func TestCommandsSurviveARestartInEveryPhase(t *testing.T) {
 	}
 	for _, name := range append(ended, "quiet", "notifies", "probed") {
 		starts, ends := r.events("Started", name), r.events("Ended", name)
-		if len(starts) != 1 || len(ends) > 1 || (len(ends) == 1) != slices.Contains(ended, name) {
-			t.Errorf("%s has the events %q and %q", name, starts, ends)
+		switch {
+		case len(starts) != 1:
+			t.Errorf("%s has the Started events %q, want one", name, starts)
+		case len(ends) > 1:
+			t.Errorf("%s has the Ended events %q, want at most one", name, ends)
+		case (len(ends) == 1) != slices.Contains(ended, name):
+			t.Errorf("%s has the Ended events %q, want one for each of %q and none for other commands",
+				name, ends, ended)
 		}
 	}
 }

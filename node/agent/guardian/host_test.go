@@ -57,8 +57,11 @@ func TestOpenFileLimitThatCannotBeSetFailsStart(t *testing.T) {
 	_ = traced.Wait()
 	r := newRig(t, func(c *Config) { c.Users = Users{"nobody"} })
 	e := r.waitEnd(r.start(Program{Command: "/bin/true", Limits: &sup.Limits{OpenFiles: 100}}))
-	if !e.InitFailed || !strings.Contains(e.Detail, "open_files") || !strings.Contains(e.Detail, "CAP_SYS_RESOURCE") {
-		t.Errorf("%+v", e)
+	switch {
+	case !e.InitFailed:
+		t.Errorf("the command ended with %+v, want a failed start", e)
+	case !strings.Contains(e.Detail, "open_files") || !strings.Contains(e.Detail, "CAP_SYS_RESOURCE"):
+		t.Errorf("the detail is %q, want it to name open_files and CAP_SYS_RESOURCE", e.Detail)
 	}
 	if e := r.waitEnd(r.start(Program{Command: "/bin/true"})); e.Reason != sup.ExitNormal {
 		t.Errorf("the next command: %+v", e)
@@ -106,9 +109,13 @@ func TestSweepKillsOnlyProcessesOfExitedNodes(t *testing.T) {
 	defer func(dirs func() []string) { runrecord.Dirs = dirs }(runrecord.Dirs)
 	runrecord.Dirs = func() []string { return []string{own} }
 
-	if killed, err := Sweep(t.Context()); killed == 0 || err != nil || alive(exited.pid) || !alive(running.pid) {
-		t.Errorf("killed %d, error %v; the exited node's process is alive: %t, the running node's: %t",
-			killed, err, alive(exited.pid), alive(running.pid))
+	switch killed, err := Sweep(t.Context()); {
+	case killed == 0 || err != nil:
+		t.Errorf("Sweep() = %d, %v; want at least one process killed and no error", killed, err)
+	case alive(exited.pid):
+		t.Error("the exited node's process is alive after Sweep, want it dead")
+	case !alive(running.pid):
+		t.Error("the running node's process is dead after Sweep, want it alive")
 	}
 }
 
@@ -121,8 +128,14 @@ func TestLeftoverWithOnlyItsTimerSlackIsKilled(t *testing.T) {
 	su := []string{"env", "-u", envNodeID, "prlimit", "--locks=1000"}
 	exited, running := startDaemonNode(t, su...), startDaemonNode(t, su...)
 	exited.killBoth()
-	if _, err := KillLeftovers(t.Context(), exited.nodeID); err != nil || alive(exited.pid) || !alive(running.pid) {
-		t.Errorf("error %v; the exited node's process is alive: %t, the running node's: %t", err, alive(exited.pid), alive(running.pid))
+	_, err := KillLeftovers(t.Context(), exited.nodeID)
+	exitedAlive, runningAlive := alive(exited.pid), alive(running.pid)
+	if err != nil {
+		t.Errorf("KillLeftovers returned %v, want no error", err)
+	}
+	if exitedAlive || !runningAlive {
+		t.Errorf("the exited node's process is alive: %t, the running node's: %t; want false and true",
+			exitedAlive, runningAlive)
 		_ = unix.Kill(exited.pid, unix.SIGKILL)
 	}
 }

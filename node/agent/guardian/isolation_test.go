@@ -120,7 +120,7 @@ func TestPIDNamespaceIsOtherwiseLikeGroup(t *testing.T) {
 	}
 	deadline := r.lease(20 * time.Millisecond)
 	if e := r.waitEnd(other); e.Detail != leaseOver {
-		t.Errorf("%+v", e)
+		t.Errorf("at the deadline, the command ended with %+v, want the detail %q", e, leaseOver)
 	}
 	await.True(t, "all processes are dead", func() bool { return len(leftovers(r.nodeID)) == 0 })
 	await.True(t, "all exits are reported", func() bool { return r.count(agent.Ended{}) == int(r.index) }) // A4
@@ -132,8 +132,11 @@ func TestPIDNamespaceIsOtherwiseLikeGroup(t *testing.T) {
 	r.waitStarted(s)
 	g := r.guardianPID(0)
 	_ = syscall.Kill(g, syscall.SIGKILL)
-	if e := r.waitEnd(s); e.Detail != "guardian lost" || ticking(file) {
-		t.Errorf("%+v", e)
+	switch e := r.waitEnd(s); {
+	case e.Detail != "guardian lost":
+		t.Errorf(`the command of the killed guardian ended with %+v, want the detail "guardian lost"`, e)
+	case ticking(file):
+		t.Error("the daemon still ticks after its guardian was killed, want it dead")
 	}
 	r.guardianPID(g)
 	mounts, err := os.ReadFile("/proc/self/mounts")
@@ -163,13 +166,13 @@ func TestPIDNamespaceSeesLaterMounts(t *testing.T) {
 	await.True(t, "the command runs", func() bool { _, err := os.Stat(dir + "/up"); return err == nil })
 	mount := exec.Command("nsenter", "--mount=/proc/"+fmt.Sprint(l.process.Process.Pid)+"/ns/mnt", "mount", "-t", "tmpfs", "late", late)
 	if out, err := mount.CombinedOutput(); err != nil {
-		t.Fatalf("%s %v", out, err)
+		t.Fatalf("cannot mount a tmpfs in the node's namespace: %v; output: %s", err, out)
 	}
 	await.True(t, "the command sees the mount", func() bool { return l.countEvents("exit status 3") == 1 })
 }
 
 func TestIsolationErrors(t *testing.T) {
 	if err := Isolation("jail").check(); err == nil || !strings.Contains(err.Error(), "group or pid_namespace") {
-		t.Error(err)
+		t.Errorf(`checking the isolation "jail" returned %v, want an error that contains "group or pid_namespace"`, err)
 	}
 }

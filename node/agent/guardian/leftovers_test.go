@@ -4,6 +4,7 @@ package guardian
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -60,8 +61,8 @@ func capable(t *testing.T, dir string) string {
 		t.Fatal(err)
 	}
 	_, err = io.Copy(to, from)
-	if to.Close() != nil || err != nil {
-		t.Fatal(err)
+	if err := errors.Join(err, to.Close()); err != nil {
+		t.Fatalf("cannot copy the test binary to %s: %v", path, err)
 	}
 	if os.Geteuid() == 0 { // VFS_CAP_REVISION_2, effective: CAP_NET_BIND_SERVICE
 		attribute := []byte{1, 0, 0, 2, 0, 4, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0}
@@ -236,7 +237,7 @@ func TestCleanupSparesOwnChildren(t *testing.T) {
 	orphan := filepath.Join(r.dir, "orphan")
 	own := exec.Command("/bin/sh", "-c", `setsid sleep 1000 & echo $! > `+orphan+`; exit 7`)
 	if err := own.Run(); err == nil || err.Error() != "exit status 7" {
-		t.Error(err)
+		t.Errorf(`the node's own child ended with %v, want "exit status 7"`, err)
 	}
 	var left int
 	text, _ := os.ReadFile(orphan)
@@ -282,7 +283,10 @@ func TestProcessWithoutStartTimeIsNoLeftover(t *testing.T) {
 	successor := exec.Command("unshare", append(withStat, testBinary())...)
 	successor.Env = append(os.Environ(), "ROLE=successor:"+dir+" "+uuid.NewString())
 	out, err := successor.CombinedOutput()
-	if err != nil || !strings.HasSuffix(string(out), " <nil>") || !alive(bystander.Process.Pid) {
-		t.Errorf("%s, %v; the other process is alive: %t", out, err, alive(bystander.Process.Pid))
+	switch {
+	case err != nil || !strings.HasSuffix(string(out), " <nil>"):
+		t.Errorf(`the successor printed %q and ended with %v, want a last word of "<nil>" and no error`, out, err)
+	case !alive(bystander.Process.Pid):
+		t.Errorf("the process without a start time is dead after the successor printed %q, want it alive", out)
 	}
 }

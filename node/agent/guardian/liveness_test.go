@@ -38,8 +38,11 @@ func TestProbeSchedule(t *testing.T) {
 			}
 			v.result(v.seq-1, "stale result")
 			act, again := v.next(s.at)
-			if act != s.act || again != s.again || v.verdict() != s.verdict {
-				t.Errorf("%s, step %d: %d again at %d, %q; want %+v", name, i, act, again, v.verdict(), s)
+			switch {
+			case act != s.act || again != s.again:
+				t.Errorf("%s, step %d: next(%d) = %d, %d; want %d, %d", name, i, s.at, act, again, s.act, s.again)
+			case v.verdict() != s.verdict:
+				t.Errorf("%s, step %d: verdict() = %q, want %q", name, i, v.verdict(), s.verdict)
 			}
 		}
 	}
@@ -47,6 +50,6 @@ func TestProbeSchedule(t *testing.T) {
 	once.next(0)
 	once.result(1, "bad")
 	if v := once.verdict(); v != "liveness probe failed: bad" {
-		t.Error(v)
+		t.Errorf(`verdict() = %q after the only allowed failure, want "liveness probe failed: bad"`, v)
 	}
 }

@@ -100,6 +100,6 @@ func TestSystemdNotify(t *testing.T) {
 	r := newRig(t)
 	s := r.start(Program{Command: "sh", Args: []string{"-c", "systemd-notify --ready && exit 3"}, Ready: &sup.Ready{Notify: true}})
 	if e := r.waitEnd(s); e.Detail != "exit status 3" {
-		t.Errorf("%+v", e)
+		t.Errorf(`the command that ran systemd-notify ended with %+v, want the detail "exit status 3"`, e)
 	}
 }

@@ -47,8 +47,11 @@ func TestContinuousOutputDoesNotBlockCommand(t *testing.T) {
 	r.waitEnd(s)
 	for _, name := range []string{"c1.log", "c1.log.1", "c1.log.2"} {
 		info, err := os.Stat(filepath.Join(r.dir, "logs", "pool", name))
-		if err != nil && r.logs.Health().Lost == 0 || err == nil && info.Size() > logstore.DefaultLogSize { // a slow disk may have dropped some
-			t.Errorf("%s: %v %v", name, info, err)
+		switch {
+		case err != nil && r.logs.Health().Lost == 0: // a slow disk may have dropped some
+			t.Errorf("cannot stat %s although no output was lost: %v", name, err)
+		case err == nil && info.Size() > logstore.DefaultLogSize:
+			t.Errorf("%s has %d bytes, want at most %d", name, info.Size(), logstore.DefaultLogSize)
 		}
 	}
 	if _, err := os.Stat(filepath.Join(r.dir, "logs", "pool", "c1.log.3")); err == nil {

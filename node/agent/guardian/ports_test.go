@@ -95,7 +95,7 @@ func TestDialReachesEveryKindOfListener(t *testing.T) {
 	for _, kind := range kinds {
 		s := r.serve(kind[0], port, kind[1])
 		if err := r.greet(s, port); err != nil {
-			t.Errorf("%q: %v", kind, err)
+			t.Errorf("greeting the listener %q returned %v, want no error", kind, err)
 		}
 		fast, _ := sockdiag.Listeners(port)
 		slow, _ := sockdiag.ProcListeners(port)

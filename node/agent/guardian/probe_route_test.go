@@ -109,8 +109,14 @@ func TestProbeFindsOutWhetherToSendTheProxyHeader(t *testing.T) {
 			return fmt.Sprint(new(Runner).networkProbe(c, sup.Liveness{HTTP: s.URL + path})(t.Context()))
 		}
 		before, healthy, after := probe("/sick"), probe("/"), probe("/sick")
-		if !strings.Contains(before, "503") || healthy != "<nil>" || after != "GET "+s.URL+"/sick: 503 Service Unavailable" {
-			t.Errorf("with the header required: %t, got\n%s\n%s\n%s", required, before, healthy, after)
+		switch {
+		case !strings.Contains(before, "503"):
+			t.Errorf("header required: %t; the first probe of /sick returned %q, want a 503", required, before)
+		case healthy != "<nil>":
+			t.Errorf("header required: %t; the probe of / returned %q, want no error", required, healthy)
+		case after != "GET "+s.URL+"/sick: 503 Service Unavailable":
+			t.Errorf("header required: %t; the second probe of /sick returned %q, want only its URL and the 503",
+				required, after)
 		}
 	}
 }

@@ -106,7 +106,8 @@ func TestHungCommandIsCrash(t *testing.T) {
 			s := r.start(sleeper(c.l))
 			if c.want == "/dev/null" {
 				if e := r.waitEnd(s); !e.InitFailed || !strings.HasPrefix(e.Detail, "liveness: command") {
-					t.Errorf("%+v", e)
+					t.Errorf(`the command ended with %+v, want a failed start whose detail begins with "liveness: command"`,
+						e)
 				}
 				return
 			}
@@ -120,8 +121,11 @@ func TestHungCommandIsCrash(t *testing.T) {
 				c.hang()
 			}
 			e := r.waitEnd(s)
-			if e.Reason != sup.ExitError || e.InitFailed || !strings.HasPrefix(e.Detail, "liveness probe failed 2 times in a row: ") || !strings.Contains(e.Detail, c.want) {
-				t.Errorf("%+v, want %q", e, c.want)
+			switch {
+			case e.Reason != sup.ExitError || e.InitFailed:
+				t.Errorf("the command ended with %+v, want an error after a successful start", e)
+			case !strings.HasPrefix(e.Detail, "liveness probe failed 2 times in a row: ") || !strings.Contains(e.Detail, c.want):
+				t.Errorf("the detail is %q, want 2 failed liveness probes in a row with the cause %q", e.Detail, c.want)
 			}
 			if left := leftovers(r.nodeID); len(left) > 0 {
 				t.Errorf("left: %v", left)
@@ -165,7 +169,7 @@ func TestNoProbeOutlivesItsCommand(t *testing.T) {
 	r.waitStarted(ignoresStop)
 	stopIn(r, 500*time.Millisecond)(ignoresStop) // probes must not fail it during the stop
 	if e := r.waitEnd(ignoresStop); e.Reason == sup.ExitError && !strings.Contains(e.Detail, "liveness") {
-		t.Errorf("%+v", e)
+		t.Errorf("the command that ignores its stop ended with %+v, want no error other than a liveness failure", e)
 	}
 	if r.runningProbes.Load() != 0 {
 		await.True(t, "no probe is running", func() bool { return r.runningProbes.Load() == 0 })
@@ -225,7 +229,7 @@ func TestExited(t *testing.T) {
 		"asked":                           {&task{stop: stopState{begun: true}}, three, false, sup.ExitShutdown, "exit status 3"},
 	} {
 		if e := c.task.exited(c.status, c.fenced); e.Reason != c.reason || e.Detail != c.detail {
-			t.Errorf("%s: %+v", name, e)
+			t.Errorf("%s: exited() = %+v, want the reason %s and the detail %q", name, e, c.reason, c.detail)
 		}
 	}
 }
@@ -242,17 +246,20 @@ func TestProbesOfLostGuardian(t *testing.T) {
 	await.True(t, "a probe runs", func() bool { return r.runningProbes.Load() == 1 })
 	r.waitStarted(s)
 	pid := r.guardianPID(0)
-	if p, err := os.FindProcess(pid); err != nil || p.Kill() != nil {
-		t.Fatal(err)
+	switch p, err := os.FindProcess(pid); {
+	case err != nil:
+		t.Fatalf("cannot find the guardian: %v", err)
+	case p.Kill() != nil:
+		t.Fatalf("cannot kill the guardian, process %d", pid)
 	}
 	if e := r.waitEnd(s); e.Detail != "guardian lost" {
-		t.Errorf("%+v", e)
+		t.Errorf(`the command of the killed guardian ended with %+v, want the detail "guardian lost"`, e)
 	}
 	await.True(t, "no probe is running", func() bool { return r.runningProbes.Load() == 0 })
 	r.guardianPID(pid)
 	again := r.start(sleeper(fastProbe("/bin/false")))
 	if e := r.waitEnd(again); !strings.HasPrefix(e.Detail, "liveness probe failed 2 times in a row") {
-		t.Errorf("%+v", e)
+		t.Errorf("under the new guardian, the command ended with %+v, want 2 failed liveness probes in a row", e)
 	}
 }
 

@@ -27,8 +27,11 @@ func TestResolveRefusesScriptsThatCannotStart(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err := Program{Command: file}.resolve(Allow{dir + "/*"}, []string{"PATH=" + c.path})
-		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: got %v, want %q", c.name, err, c.want)
+		switch {
+		case (err == nil) != (c.want == ""):
+			t.Errorf("resolving the script %s returned %v, want an error: %t", c.name, err, c.want != "")
+		case err != nil && !strings.Contains(err.Error(), c.want):
+			t.Errorf("resolving the script %s returned %q, want an error that contains %q", c.name, err, c.want)
 		}
 	}
 }
@@ -66,7 +69,7 @@ func TestAllowGlobs(t *testing.T) {
 	}
 	for _, bad := range []string{"usr/bin/*", "/opt/a**", "/opt/[a"} {
 		if err := (Allow{bad}).Check(); err == nil || !strings.Contains(err.Error(), bad) {
-			t.Errorf("%q: %v", bad, err)
+			t.Errorf("checking the glob %q returned %v, want an error that names it", bad, err)
 		}
 	}
 }
@@ -89,7 +92,7 @@ func TestSymlinkDoesNotBypassAllowlist(t *testing.T) {
 	}
 	file, err := (Program{Command: "innocent"}).resolve(Allow{sh}, []string{"PATH=relative:" + dir})
 	if err != nil || file != sh {
-		t.Errorf("%q, %v", file, err)
+		t.Errorf("resolving a link to an allowed program gives %q, %v; want %q", file, err, sh)
 	}
 }
 
@@ -115,8 +118,11 @@ func TestAllowlistFollowsSymlinks(t *testing.T) {
 		open + "/current/bin/worker": false, // any user can replace the link
 		dir + "/gone/worker":         false,
 	} {
-		if got, err := (Program{Command: command}).resolve(Allow{glob}, nil); (err == nil) != permits || permits && got != file {
-			t.Errorf("%s: %q %v", glob, got, err)
+		switch got, err := (Program{Command: command}).resolve(Allow{glob}, nil); {
+		case (err == nil) != permits:
+			t.Errorf("resolve with the glob %s returned %v, want permitted = %t", glob, err, permits)
+		case permits && got != file:
+			t.Errorf("resolve with the glob %s returned %q, want %q", glob, got, file)
 		}
 	}
 }
@@ -132,7 +138,7 @@ func TestAllowlistWithLinkedPrograms(t *testing.T) {
 	}
 	for glob, permits := range map[string]bool{usr + "/bin/*": false, link: true, usr + "/**": true} {
 		if _, err := (Program{Command: link}).resolve(Allow{glob}, nil); (err == nil) != permits {
-			t.Errorf("%s: %v", glob, err)
+			t.Errorf("resolve with the glob %s returned %v, want permitted = %t", glob, err, permits)
 		}
 	}
 }

@@ -68,7 +68,7 @@ func TestStartWaitsForReadiness(t *testing.T) {
 		r.waitStarted(s)
 		stopIn(r, time.Minute)(s)
 		if e := r.waitEnd(s); e.Reason != sup.ExitShutdown {
-			t.Errorf("%s: %+v", name, e)
+			t.Errorf("%s: the stopped command ended with %+v, want the reason %s", name, e, sup.ExitShutdown)
 		}
 	}
 	began := time.Now()
@@ -159,8 +159,12 @@ func TestReadinessIgnoresPriorListeners(t *testing.T) {
 		s.InitTimeout = int64(startAllowance())
 		r.Spawn(s)
 		want := fmt.Sprintf("%s is taken: process %d (", taken, os.Getpid())
-		if e := r.waitEnd(s); !e.InitFailed || !strings.Contains(e.Detail, want) || !strings.HasSuffix(e.Detail, "was listening before this command started") {
-			t.Errorf("%+v: %+v", ready, e)
+		switch e := r.waitEnd(s); {
+		case !e.InitFailed:
+			t.Errorf("with the readiness %+v, the command ended with %+v, want a failed start", ready, e)
+		case !strings.Contains(e.Detail, want) || !strings.HasSuffix(e.Detail, "was listening before this command started"):
+			t.Errorf("with the readiness %+v, the detail is %q, want %q and that it was listening before",
+				ready, e.Detail, want)
 		}
 	}
 	own := machine.Addr()
@@ -181,8 +185,11 @@ func TestReplacementWithoutReadiness(t *testing.T) {
 		return s
 	}
 	s := trial(Program{Command: "/bin/sh", Args: []string{"-c", "echo no config; exit 3"}}, time.Minute)
-	if e := r.waitEnd(s); !e.InitFailed || e.Detail != "ended before it was ready: exit status 3: no config" || r.started(s) {
-		t.Errorf("got %+v, want a failed start", e)
+	switch e := r.waitEnd(s); {
+	case !e.InitFailed || e.Detail != "ended before it was ready: exit status 3: no config":
+		t.Errorf("the replacement ended with %+v, want a failed start with its exit status and last output", e)
+	case r.started(s):
+		t.Error("the replacement that exited was reported as started, want no Started event")
 	}
 	for _, within := range []time.Duration{time.Minute, trialTime} {
 		began, want := time.Now(), min(trialTime, within/2)
@@ -219,8 +226,11 @@ func TestStartable(t *testing.T) {
 		t.Fatalf("%q, known=%t", wrong, known)
 	}
 	for i := range want {
-		if !strings.HasPrefix(wrong[i], want[i]) || want[i] == "" && wrong[i] != "" {
-			t.Errorf("%s: %q, want %q", commands[i], wrong[i], want[i])
+		switch {
+		case !strings.HasPrefix(wrong[i], want[i]):
+			t.Errorf("Startable(%s) = %q, want it to begin with %q", commands[i], wrong[i], want[i])
+		case want[i] == "" && wrong[i] != "":
+			t.Errorf("Startable(%s) = %q, want no complaint", commands[i], wrong[i])
 		}
 	}
 	over, cancel := context.WithCancel(t.Context())

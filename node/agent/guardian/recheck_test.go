@@ -64,6 +64,6 @@ func TestRecheckRunsBesideLiveness(t *testing.T) {
 	}
 	set(alive, false)
 	if e := r.waitEnd(s); e.Detail != "liveness probe failed: exit status 1" {
-		t.Errorf("%+v", e)
+		t.Errorf(`the command ended with %+v, want the detail "liveness probe failed: exit status 1"`, e)
 	}
 }

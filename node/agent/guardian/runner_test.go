@@ -53,8 +53,12 @@ func TestS5ExitReasons(t *testing.T) {
 				c.act(s)
 			}
 			e := r.waitEnd(s)
-			if e.Reason != c.reason || !strings.HasPrefix(e.Detail, c.detail) || e.InitFailed {
-				t.Errorf("ended %+v, want %s %q", e, c.reason, c.detail)
+			switch {
+			case e.Reason != c.reason || !strings.HasPrefix(e.Detail, c.detail):
+				t.Errorf("the command ended with %+v, want the reason %s and a detail that begins with %q",
+					e, c.reason, c.detail)
+			case e.InitFailed:
+				t.Errorf("the command ended with %+v, want InitFailed = false", e)
 			}
 		})
 	}
@@ -170,8 +174,14 @@ func TestStartErrorsSuggestRemedy(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			s := r.start(c.program)
 			e := r.waitEnd(s)
-			if !e.InitFailed || !e.Unfit || e.Reason != sup.ExitError || !strings.Contains(e.Detail, c.text) || r.started(s) {
-				t.Errorf("ended %+v, want an init failure with %q", e, c.text)
+			switch {
+			case !e.InitFailed || !e.Unfit:
+				t.Errorf("the command ended with %+v, want InitFailed and Unfit", e)
+			case e.Reason != sup.ExitError || !strings.Contains(e.Detail, c.text):
+				t.Errorf("the command ended with %+v, want the reason %s and a detail that contains %q",
+					e, sup.ExitError, c.text)
+			case r.started(s):
+				t.Error("the command was reported as started, want no Started event")
 			}
 		})
 	}
@@ -336,7 +346,7 @@ func TestShortCommands(t *testing.T) {
 	t.Logf("%d short commands: %.0f a second", n, n/time.Since(began).Seconds())
 	for _, e := range r.seen() {
 		if e, is := e.(agent.Ended); is && e.Reason != sup.ExitNormal {
-			t.Errorf("%+v", e)
+			t.Errorf("/bin/true ended with %+v, want the reason %s", e, sup.ExitNormal)
 		}
 	}
 }
@@ -354,7 +364,8 @@ func TestEarliestStopDeadlineApplies(t *testing.T) {
 			stopIn(r, d)(s)
 		}
 		if e := r.waitEnd(s); e.Reason != sup.ExitKilled || e.Detail != "did not stop within 50ms" {
-			t.Errorf("%v: %+v", timeouts, e)
+			t.Errorf(`after stops with the timeouts %v, the command ended with %+v, want it killed with "did not stop within 50ms"`,
+				timeouts, e)
 		}
 	}
 }

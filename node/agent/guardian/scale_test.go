@@ -94,7 +94,7 @@ func sleepers(b *testing.B, n int) (r *Runner, restart func() time.Duration) {
 		last = spawnOf(session, fmt.Sprint("c", i), last.Inc.Index+1, Program{Command: "/bin/sleep", Args: []string{"1000"}})
 		r.Spawn(last)
 		if e, failed := (<-events).(agent.Ended); failed {
-			b.Fatal(e.Detail)
+			b.Fatalf("command %d ended with %q, want it to start", i, e.Detail)
 		}
 	}
 	for i := range n {

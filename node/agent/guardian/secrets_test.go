@@ -135,7 +135,7 @@ func TestDeniedVariablesAreRejected(t *testing.T) {
 	for where, p := range map[string]Program{"env": {Env: map[string]string{"LD_PRELOAD": "x"}}, "env_file": {EnvFile: []string{file}}} {
 		_, _, err := p.environ(Config{DenyEnv: Deny{"LD_*"}}, agent.Spawn{})
 		if err == nil || !strings.Contains(err.Error(), where+" sets the variable LD_PRELOAD") {
-			t.Errorf("%s: %v", where, err)
+			t.Errorf("environ with LD_PRELOAD in %s returned %v, want an error that names both", where, err)
 		}
 	}
 }

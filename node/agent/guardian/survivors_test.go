@@ -72,8 +72,11 @@ func (l *launched) finishJob() agent.Ended {
 	}
 	must(0, os.WriteFile(filepath.Join(l.files, "proceed"), nil, 0o644))
 	e := l.waitEnd(l.spawn)
-	if _, err := os.Stat(filepath.Join(l.files, "finished")); err != nil || e.Reason != sup.ExitShutdown || e.ExitStatus != 7 {
-		l.t.Errorf("ended %+v; the job: %v", e, err)
+	switch _, err := os.Stat(filepath.Join(l.files, "finished")); {
+	case err != nil:
+		l.t.Errorf("the job did not finish (%v) before the command ended with %+v, want it finished", err, e)
+	case e.Reason != sup.ExitShutdown || e.ExitStatus != 7:
+		l.t.Errorf("the command ended with %+v, want the reason %s and the exit status 7", e, sup.ExitShutdown)
 	}
 	return e
 }
@@ -153,8 +156,14 @@ func TestKillOfSurvivorsKeepsTheExitOfTheMainProcess(t *testing.T) {
 				l.stopMain(c.timeout)
 				c.end(l)
 				e := r.waitEnd(l.spawn)
-				if e.Reason != sup.ExitShutdown || e.ExitStatus != status || !strings.Contains(e.Leftovers, "sh") || alive(l.worker) {
-					t.Errorf("%s: ended %+v", exit, e)
+				switch {
+				case e.Reason != sup.ExitShutdown || e.ExitStatus != status:
+					t.Errorf("%s: the command ended with %+v, want the reason %s and the exit status %d",
+						exit, e, sup.ExitShutdown, status)
+				case !strings.Contains(e.Leftovers, "sh"):
+					t.Errorf("%s: the leftovers are %q, want sh among them", exit, e.Leftovers)
+				case alive(l.worker):
+					t.Errorf("%s: the worker is alive after the command ended, want it dead", exit)
 				}
 			}
 		})

@@ -73,6 +73,6 @@ func TestSystemdDirectoriesAreNotInherited(t *testing.T) {
 	own := []string{"STATE_DIRECTORY=/a", "RUNTIME_DIRECTORY=/a", "CREDENTIALS_DIRECTORY=/a", "APP_DIRECTORY=/b"}
 	env := strings.Join(Program{}.environment(lease.Spawn{}, "n1", "id", nil, own), " ")
 	if strings.Contains(env, "=/a") || !strings.Contains(env, "=/b") {
-		t.Error(env)
+		t.Errorf("the environment is %q, want APP_DIRECTORY and none of the directories of systemd", env)
 	}
 }

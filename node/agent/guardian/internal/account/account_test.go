@@ -19,15 +19,21 @@ func TestResolve(t *testing.T) {
 		{nil, "ghost-user", "", "does not exist on this node"},
 	} {
 		if _, _, err := c.allowed.Resolve(c.user, c.group); err == nil || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%+v: %v", c, err)
+			t.Errorf("Resolve(%q, %q) with the users %q returned %v, want an error that contains %q",
+				c.user, c.group, c.allowed, err, c.want)
 		}
 	}
 	if who, _, err := (Allowed{}).Resolve("", ""); who != nil || err != nil {
 		t.Errorf("supnode's own user: %+v, %v", who, err)
 	}
 	who, env, err := Allowed{"nobody"}.Resolve("", "")
-	if os.Geteuid() == 0 && (err != nil || who.UID != 65534 || !slices.Contains(env, "USER=nobody")) {
-		t.Errorf("the default user: %+v, %q, %v", who, env, err)
+	if os.Geteuid() == 0 {
+		switch {
+		case err != nil || who.UID != 65534:
+			t.Errorf("the default user resolves to %+v, %v; want the UID 65534", who, err)
+		case !slices.Contains(env, "USER=nobody"):
+			t.Errorf("the default user's environment is %q, want USER=nobody in it", env)
+		}
 	}
 }
 

@@ -18,11 +18,17 @@ func TestSetTimerReportsAnExpiry(t *testing.T) {
 	}
 	defer unix.Close(fd)
 	later := Now() + int64(time.Hour)
-	if pending, err := SetTimer(fd, later); pending || err != nil || !TimerPending(fd) {
-		t.Errorf("first deadline: pending = %v, %v", pending, err)
+	switch pending, err := SetTimer(fd, later); {
+	case pending || err != nil:
+		t.Errorf("SetTimer(first deadline) = %t, %v; want false and no error", pending, err)
+	case !TimerPending(fd):
+		t.Error("TimerPending() = false an hour before the deadline, want true")
 	}
-	if pending, err := SetTimer(fd, 0); !pending || err != nil || TimerPending(fd) {
-		t.Errorf("past deadline: pending = %v, %v", pending, err)
+	switch pending, err := SetTimer(fd, 0); {
+	case !pending || err != nil:
+		t.Errorf("SetTimer(past deadline) = %t, %v; want true and no error", pending, err)
+	case TimerPending(fd):
+		t.Error("TimerPending() = true after the deadline, want false")
 	}
 	if pending, err := SetTimer(fd, later); pending || err != nil {
 		t.Errorf("after the expiry: pending = %v, %v", pending, err)

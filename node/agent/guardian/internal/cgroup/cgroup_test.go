@@ -92,7 +92,7 @@ func TestLeftoverCgroupsAreCleared(t *testing.T) {
 	select {
 	case err := <-ended:
 		if err == nil || err.Error() != "signal: killed" {
-			t.Error(err)
+			t.Errorf(`after Open, the leftover process ended with %v, want "signal: killed"`, err)
 		}
 	case <-time.After(await.Timeout):
 		t.Error("the leftover process survived")
@@ -105,7 +105,7 @@ func TestLeftoverCgroupsAreCleared(t *testing.T) {
 func TestMissingControllerIsRefused(t *testing.T) {
 	g := &Tree{dir: t.TempDir(), controllers: []string{"pids"}, log: hclog.NewNullLogger()}
 	if _, err := g.ForCommand(&sup.Limits{PIDs: 5, CPUs: 1}, sup.Incarnation{}); err == nil || !strings.Contains(err.Error(), "no controller cpu") {
-		t.Error(err)
+		t.Errorf(`ForCommand with a CPU limit returned %v, want an error that contains "no controller cpu"`, err)
 	}
 }
 
@@ -123,18 +123,18 @@ func TestLimitFileValues(t *testing.T) {
 	}
 	for file, want := range map[string]string{"memory.max": "268435456", "memory.oom.group": "1", "cpu.max": "50000 100000", "pids.max": "100"} {
 		if text, _ := os.ReadFile(filepath.Join(dir, file)); string(text) != want {
-			t.Errorf("%s: %q", file, text)
+			t.Errorf("%s contains %q, want %q", file, text, want)
 		}
 	}
 	if note := c.note(); note != "killed by the kernel: it used more memory than its limit of 256MiB" {
-		t.Error(note)
+		t.Errorf("note() = %q after an OOM kill, want it to name the kill and the limit of 256MiB", note)
 	}
 	c.limits.Memory = 0
 	if err := os.WriteFile(filepath.Join(dir, "pids.events"), []byte("max 3\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if note := c.note(); note != "reached its limit of 100 processes" {
-		t.Error(note)
+		t.Errorf(`note() = %q, want "reached its limit of 100 processes"`, note)
 	}
 	if err := os.Remove(filepath.Join(dir, "pids.max")); err != nil {
 		t.Fatal(err)
@@ -189,7 +189,7 @@ func TestEndRemovesWhatCommandsCreate(t *testing.T) {
 			setup := exec.Command("sh", "-ec", script+"; chown -R 65534 ..", "sh", fmt.Sprint(sleep.Process.Pid))
 			setup.Dir = c.dir
 			if out, err := setup.CombinedOutput(); err != nil {
-				t.Fatalf("%s: %v", out, err)
+				t.Fatalf("the script that prepares the cgroup failed: %v; output: %s", err, out)
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), await.Timeout)
 			defer cancel()

@@ -157,8 +157,15 @@ func TestRoomOfTheCommands(t *testing.T) {
 		for name, text := range files {
 			root[name] = &fstest.MapFile{Data: []byte(text)}
 		}
-		if m, err := readMemory(root, "/unit/commands"); err != nil || m.room != c.room*mib || m.need != 210*mib || m.stalled != 2*time.Second {
-			t.Errorf("%s: got room for %d MiB, a need of %d and a stall of %v, %v", name, m.room/mib, m.need/mib, m.stalled, err)
+		switch m, err := readMemory(root, "/unit/commands"); {
+		case err != nil:
+			t.Errorf("%s: readMemory failed: %v", name, err)
+		case m.room != c.room*mib:
+			t.Errorf("%s: the room is %d bytes, want %d", name, m.room, c.room*mib)
+		case m.need != 210*mib:
+			t.Errorf("%s: the need is %d bytes, want %d", name, m.need, 210*mib)
+		case m.stalled != 2*time.Second:
+			t.Errorf("%s: the stall is %v, want 2s", name, m.stalled)
 		}
 	}
 }

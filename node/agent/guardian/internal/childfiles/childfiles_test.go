@@ -27,8 +27,11 @@ func TestExpand(t *testing.T) {
 		"${PORT}\n${PORT:-8080}\n": `line 2: the variable "PORT:-8080" is not defined`,
 	} {
 		got, err := expand([]byte(text), env, 100, false)
-		if err == nil && string(got) != want || err != nil && !strings.HasPrefix(err.Error(), want) {
-			t.Errorf("%q: got %q, %v; want %q", text, got, err, want)
+		switch {
+		case err == nil && string(got) != want:
+			t.Errorf("expand(%q) = %q, want %q", text, got, want)
+		case err != nil && !strings.HasPrefix(err.Error(), want):
+			t.Errorf("expand(%q) failed with %q, want %q", text, err, want)
 		}
 	}
 	if _, err := expand([]byte("${hunter2}"), env, 100, true); err == nil || strings.Contains(err.Error(), "hunter2") {
@@ -78,7 +81,7 @@ func TestWrite(t *testing.T) {
 		`/tls drwx--x--x ""`, `/tls/app.conf -rw------- "80"`, `/tls/key.pem -rw------- "k\x00\n"`,
 	}
 	if diff := cmp.Diff(want, got); err != nil || diff != "" {
-		t.Errorf("%v\n%s", err, diff)
+		t.Errorf("Write returned %v, want no error; the files differ (-want +got):\n%s", err, diff)
 	}
 }
 

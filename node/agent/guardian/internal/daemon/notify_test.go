@@ -14,8 +14,11 @@ func FuzzNotification(f *testing.F) {
 	f.Fuzz(func(t *testing.T, message string) {
 		var n wire.Notification
 		merge(&n, message)
-		if n.Extend < 0 || n.Extend > wire.MaxNotifyTimeout || n.Status != nil && strings.ContainsAny(*n.Status, "\n\x1b") {
-			t.Errorf("%+v", n)
+		switch {
+		case n.Extend < 0 || n.Extend > wire.MaxNotifyTimeout:
+			t.Errorf("merging %q gives the extension %v, want 0 to %v", message, n.Extend, wire.MaxNotifyTimeout)
+		case n.Status != nil && strings.ContainsAny(*n.Status, "\n\x1b"):
+			t.Errorf("merging %q gives the status %q, want no newline or escape character", message, *n.Status)
 		}
 	})
 }

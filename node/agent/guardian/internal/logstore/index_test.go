@@ -72,7 +72,10 @@ func TestFullIndexDropsItsOlderHalf(t *testing.T) {
 		t.Fatal(err)
 	}
 	begins, err := indexed(log, inc, 0)
-	if info, _ := os.Stat(indexPath(log)); err != nil || len(begins) != 1 || info.Size() > (maxIndexEntries/2+2)*indexEntrySize {
-		t.Errorf("%v, %v, %d bytes", begins, err, info.Size())
+	switch info, _ := os.Stat(indexPath(log)); {
+	case err != nil || len(begins) != 1:
+		t.Errorf("indexed() = %v, %v; want one entry and no error", begins, err)
+	case info.Size() > (maxIndexEntries/2+2)*indexEntrySize:
+		t.Errorf("the index has %d bytes, want at most %d", info.Size(), (maxIndexEntries/2+2)*indexEntrySize)
 	}
 }

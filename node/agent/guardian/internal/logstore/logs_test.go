@@ -36,8 +36,14 @@ func TestLogsRotateAndSurviveDiskErrors(t *testing.T) {
 		text, _ := os.ReadFile(filepath.Join(dir, name))
 		return string(text)
 	}
-	if read("a/b/c.d.log") != "line 6..\nline 7..\n" || read("a/b/c.d.log.1") != "line 4..\nline 5..\n" || read("a/b/c.d.log.2") != "line 2..\nline 3..\n" {
-		t.Errorf("%q %q %q", read("a/b/c.d.log"), read("a/b/c.d.log.1"), read("a/b/c.d.log.2"))
+	for name, want := range map[string]string{
+		"a/b/c.d.log":   "line 6..\nline 7..\n",
+		"a/b/c.d.log.1": "line 4..\nline 5..\n",
+		"a/b/c.d.log.2": "line 2..\nline 3..\n",
+	} {
+		if got := read(name); got != want {
+			t.Errorf("after 8 lines, %s contains %q, want %q", name, got, want)
+		}
 	}
 	if _, err := os.Stat(filepath.Join(dir, "a/b/c.d.log.3")); err == nil {
 		t.Error("a fourth file is kept")
@@ -53,7 +59,7 @@ func TestLogsRotateAndSurviveDiskErrors(t *testing.T) {
 	c.flush()
 	c.Release()
 	if read("a/b/c.d.log") != "the only file now\n" {
-		t.Errorf("%q", read("a/b/c.d.log"))
+		t.Errorf("with MaxFiles = 1, the log contains %q, want only the new line", read("a/b/c.d.log"))
 	}
 	for n := 1; n < 4; n++ {
 		if name := fmt.Sprintf("a/b/c.d.log.%d", n); read(name) != "" {
@@ -96,11 +102,11 @@ func TestLogPathsAreUnique(t *testing.T) {
 		defer c.Release()
 	}
 	if h := l.Health(); h.Lost > 0 || h.Blocked > 0 {
-		t.Errorf("%+v", h)
+		t.Errorf("Health() = %+v, want no lost output and no blocked log", h)
 	}
 	for path, k := range seen {
 		if text, err := os.ReadFile(path); string(text) != fmt.Sprintf("%s\n", k) {
-			t.Errorf("%s: %q %v", path, text, err)
+			t.Errorf("reading %s gives %q, %v; want only the line %q", path, text, err, k)
 		}
 	}
 }
@@ -176,8 +182,11 @@ func TestBlockedLogIsReported(t *testing.T) {
 		fmt.Fprint(c, "lost\n")
 		c.flush()
 	}
-	if h := l.Health(); h.Blocked != 1 || h.Lost != 50 || !strings.Contains(h.Why, "w1.log: ") || !strings.Contains(h.Why, "is a directory") {
-		t.Errorf("%+v", h)
+	switch h := l.Health(); {
+	case h.Blocked != 1 || h.Lost != 50:
+		t.Errorf("Health() = %+v while the log is a directory, want 1 blocked log and 50 lost bytes", h)
+	case !strings.Contains(h.Why, "w1.log: ") || !strings.Contains(h.Why, "is a directory"):
+		t.Errorf(`the cause is %q, want it to contain "w1.log: " and "is a directory"`, h.Why)
 	}
 	if n := strings.Count(said.String(), "dropping output"); n != 1 {
 		t.Errorf("warned %d times, want 1: %s", n, said.String())
@@ -188,11 +197,19 @@ func TestBlockedLogIsReported(t *testing.T) {
 	fmt.Fprint(c, "kept\n")
 	c.flush()
 	text, err := os.ReadFile(path)
-	if err != nil || !strings.HasPrefix(string(text), "supnode: 50 bytes of output are missing here: open ") || !strings.HasSuffix(string(text), "is a directory\nkept\n") {
-		t.Errorf("%q %v", text, err)
+	switch {
+	case err != nil:
+		t.Errorf("cannot read the recovered log: %v", err)
+	case !strings.HasPrefix(string(text), "supnode: 50 bytes of output are missing here: open "):
+		t.Errorf("the recovered log is %q, want it to begin with a note about 50 missing bytes", text)
+	case !strings.HasSuffix(string(text), "is a directory\nkept\n"):
+		t.Errorf(`the recovered log is %q, want it to end with the cause and the line "kept"`, text)
 	}
-	if h := l.Health(); h.Blocked != 0 || h.Lost != 50 || !strings.Contains(said.String(), "writable again") {
-		t.Errorf("%+v, %s", h, said.String())
+	switch h := l.Health(); {
+	case h.Blocked != 0 || h.Lost != 50:
+		t.Errorf("Health() = %+v after the recovery, want no blocked log and 50 lost bytes", h)
+	case !strings.Contains(said.String(), "writable again"):
+		t.Errorf(`the node logged %q, want "writable again" in it`, said.String())
 	}
 	if err := errors.Join(os.MkdirAll(path+".2/x", 0o750), os.WriteFile(path+".1", nil, 0o640)); err != nil {
 		t.Fatal(err)
@@ -236,8 +253,11 @@ func TestBlockedLogStallsWriterOnlyOnce(t *testing.T) {
 	if took := time.Since(began); took < stallFor || took > stallFor+10*time.Second {
 		t.Errorf("10 MB took %v", took)
 	}
-	if h := l.Health(); h.Blocked != 1 || h.Lost < 9<<20 || !strings.Contains(h.Why, "not responding") {
-		t.Errorf("%+v", h)
+	switch h := l.Health(); {
+	case h.Blocked != 1 || h.Lost < 9<<20:
+		t.Errorf("Health() = %+v while the disk hangs, want 1 blocked log and at least 9 MiB lost", h)
+	case !strings.Contains(h.Why, "not responding"):
+		t.Errorf(`the cause is %q, want it to contain "not responding"`, h.Why)
 	}
 	if err := errors.Join(os.Remove(c.path), reader.Close()); err != nil { // the disk recovers
 		t.Fatal(err)
@@ -245,8 +265,13 @@ func TestBlockedLogStallsWriterOnlyOnce(t *testing.T) {
 	c.flush()
 	fmt.Fprint(c, "kept\n")
 	c.flush()
-	if text, err := os.ReadFile(c.path); err != nil || !strings.Contains(string(text), "the disk is not responding\n") || !strings.HasSuffix(string(text), "\x00kept\n") {
-		t.Errorf("%d bytes, %v", len(text), err)
+	switch text, err := os.ReadFile(c.path); {
+	case err != nil:
+		t.Errorf("cannot read the recovered log: %v", err)
+	case !strings.Contains(string(text), "the disk is not responding\n"):
+		t.Errorf(`the recovered log of %d bytes lacks "the disk is not responding", want that note`, len(text))
+	case !strings.HasSuffix(string(text), "\x00kept\n"):
+		t.Errorf(`the recovered log ends with %q, want a zero byte and the line "kept"`, text[max(0, len(text)-40):])
 	}
 	c.Release()
 	l.work.Wait()
@@ -267,8 +292,11 @@ func TestReadingLog(t *testing.T) {
 		return p
 	}
 	early := read(LogRead{Lines: 0})
-	if early.Next == nil || len(early.Data) > 0 || early.Lost {
-		t.Fatalf("%+v", early)
+	switch {
+	case early.Next == nil:
+		t.Fatalf("Read before any output = %+v, want a position in Next", early)
+	case len(early.Data) > 0 || early.Lost:
+		t.Fatalf("Read before any output = %+v, want no data and no loss", early)
 	}
 	c := OpenWriter(l, key)
 	defer c.Release()
@@ -317,19 +345,29 @@ func TestReadingLog(t *testing.T) {
 		}
 	}
 	p := read(LogRead{From: after.Next})
-	if string(p.Data) != "line 1..\nline 2..\nline 3..\n" || p.Lost || !p.More {
-		t.Errorf("over a rotation, to where another incarnation begins: %q %+v", p.Data, p)
+	switch {
+	case string(p.Data) != "line 1..\nline 2..\nline 3..\n":
+		t.Errorf("Read over a rotation returned %q, want lines 1 to 3, up to the next incarnation", p.Data)
+	case p.Lost || !p.More:
+		t.Errorf("Read over a rotation returned Lost = %t and More = %t, want false and true", p.Lost, p.More)
 	}
-	if p = read(LogRead{From: p.Next}); string(p.Data) != "line 4..\nhalf" || p.Lost || p.More {
-		t.Errorf("second incarnation: %q %+v", p.Data, p)
+	switch p = read(LogRead{From: p.Next}); {
+	case string(p.Data) != "line 4..\nhalf":
+		t.Errorf("Read of the second incarnation returned %q, want %q", p.Data, "line 4..\nhalf")
+	case p.Lost || p.More:
+		t.Errorf("Read of the second incarnation returned Lost = %t and More = %t, want both false", p.Lost, p.More)
 	}
 	machine.NeedBirthTimes(t, l.dir) // a new file can reuse the inode of a removed one
 	write("\nline 5..\n")            // rotates
 	if p := read(LogRead{From: p.Next}); string(p.Data) != "\nline 5..\n" || p.Lost {
 		t.Errorf("resumed read: %q %+v", p.Data, p)
 	}
-	if p := read(LogRead{From: after.Next}); !p.Lost || string(p.Data) != "line 2..\nline 3..\n" || p.Incarnation.Index != 1 {
-		t.Errorf("rotated away: %q %+v", p.Data, p)
+	switch p := read(LogRead{From: after.Next}); {
+	case !p.Lost:
+		t.Error("Read from a position that was rotated away returned Lost = false, want true")
+	case string(p.Data) != "line 2..\nline 3..\n" || p.Incarnation.Index != 1:
+		t.Errorf("Read from a position that was rotated away returned %q of %v, want lines 2 and 3 of the index 1",
+			p.Data, p.Incarnation)
 	}
 	begin := sup.Incarnation{Gen: 1, Index: 7}
 	if p := read(LogRead{Begin: &begin}); string(p.Data) != "line 4..\nhalf\nline 5..\n" {
@@ -383,14 +421,14 @@ func TestExternallyRotatedLogIsRecreated(t *testing.T) {
 		fmt.Fprint(c, "after\n")
 		c.flush()
 		if text, err := os.ReadFile(c.path); string(text) != "after\n" {
-			t.Errorf("%s: %q %v", taken.how, text, err)
+			t.Errorf("after the log was %s, reading it gives %q, %v; want %q", taken.how, text, err, "after\n")
 		}
 		if err := os.Remove(c.path); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if h := l.Health(); h.Lost > 0 {
-		t.Errorf("%+v", h)
+		t.Errorf("Health() = %+v after the external rotations, want no lost output", h)
 	}
 }
 
@@ -410,7 +448,7 @@ func TestIncarnationStartsOnNewLine(t *testing.T) {
 		c.Release()
 	}
 	if text, err := os.ReadFile(filepath.Join(dir, "a", "w.log")); string(text) != "half\nwhole\nhalf again\nend" {
-		t.Errorf("%q %v", text, err)
+		t.Errorf("reading the log gives %q, %v; want each incarnation to begin on a new line", text, err)
 	}
 }
 
@@ -429,8 +467,11 @@ func TestReaderWaitsForOutput(t *testing.T) {
 	c := OpenWriter(l, key)
 	fmt.Fprint(c, "news\n")
 	p := <-pages
-	if p.Next == nil || string(p.Data) != "" && string(p.Data) != "news\n" {
-		t.Errorf("%+v", p)
+	switch {
+	case p.Next == nil:
+		t.Errorf("the waiting Read returned %+v, want a position in Next", p)
+	case string(p.Data) != "" && string(p.Data) != "news\n":
+		t.Errorf("the waiting Read returned %q, want nothing or %q", p.Data, "news\n")
 	}
 	c.flush()
 	c.Release()
@@ -441,8 +482,13 @@ func TestReaderWaitsForOutput(t *testing.T) {
 		l.places <- struct{}{}
 	}
 	began := time.Now()
-	if p, err := l.Read(t.Context(), LogRead{Key: key, From: p.Next, Wait: time.Minute}); err != nil || time.Since(began) > 30*time.Second || p.Next == nil {
-		t.Errorf("read beyond maxLogWaiters: %+v %v", p, err)
+	switch p, err := l.Read(t.Context(), LogRead{Key: key, From: p.Next, Wait: time.Minute}); {
+	case err != nil:
+		t.Errorf("Read beyond maxLogWaiters failed: %v", err)
+	case time.Since(began) > 30*time.Second:
+		t.Errorf("Read beyond maxLogWaiters took %v, want it not to wait", time.Since(began))
+	case p.Next == nil:
+		t.Errorf("Read beyond maxLogWaiters returned %+v, want a position in Next", p)
 	}
 }
 
@@ -514,8 +560,11 @@ func TestLogsLeaveRoomForTheRaftLog(t *testing.T) {
 	defer c.Release()
 	fmt.Fprint(c, strings.Repeat("x", 3<<20))
 	c.flush()
-	if disk, err := diskspace.Measure(dir); err != nil || disk.Free < 96<<10 || !strings.Contains(l.Health().Why, "not enough disk space") {
-		t.Errorf("%+v, %v; %s", disk, err, l.Health())
+	switch disk, err := diskspace.Measure(dir); {
+	case err != nil || disk.Free < 96<<10:
+		t.Errorf("Measure() = %+v, %v after 3 MiB of output; want at least 96 KiB free", disk, err)
+	case !strings.Contains(l.Health().Why, "not enough disk space"):
+		t.Errorf(`the cause is %q, want it to contain "not enough disk space"`, l.Health().Why)
 	}
 	if err := os.Truncate(filepath.Join(dir, "a/b.log"), 0); err != nil {
 		t.Fatal(err)

@@ -69,7 +69,7 @@ func TestOldLogsAreRemoved(t *testing.T) {
 			}
 			slices.Sort(left)
 			if d := cmp.Diff(c.left, left); d != "" {
-				t.Error(d)
+				t.Errorf("the files left after prune differ (-want +got):\n%s", d)
 			}
 			if _, err := os.Stat(filepath.Join(dir, "gone")); !os.IsNotExist(err) {
 				t.Errorf("empty directories were not removed: %v", err)

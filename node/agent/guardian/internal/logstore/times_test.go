@@ -25,8 +25,11 @@ func readAll(t *testing.T, l *Logs, q LogRead) string {
 	text := ""
 	for q.Lines = -1; ; {
 		p, err := l.Read(t.Context(), q)
-		if err != nil || p.Lost || len(p.Data) > MaxLogPage+len(stampForm)+1 {
-			t.Fatalf("%d bytes, lost %v: %v", len(p.Data), p.Lost, err)
+		switch {
+		case err != nil || p.Lost:
+			t.Fatalf("Read returned Lost = %t and the error %v, want no loss and no error", p.Lost, err)
+		case len(p.Data) > MaxLogPage+len(stampForm)+1:
+			t.Fatalf("Read returned %d bytes, want at most %d", len(p.Data), MaxLogPage+len(stampForm)+1)
 		}
 		text += string(p.Data)
 		if q.From = p.Next; !p.More {
@@ -67,8 +70,11 @@ func TestLogTimestamps(t *testing.T) {
 	c.flush()
 	got := readAll(t, l, LogRead{Key: key, Times: true})
 	for _, at := range stamps.FindAllStringSubmatch(got, -1) {
-		if when, err := time.Parse(time.RFC3339, at[1]); err != nil || when.Before(began) || when.After(time.Now()) {
-			t.Errorf("%v: %v", at, err)
+		switch when, err := time.Parse(time.RFC3339, at[1]); {
+		case err != nil:
+			t.Errorf("cannot parse the timestamp %q: %v", at[1], err)
+		case when.Before(began) || when.After(time.Now()):
+			t.Errorf("a line has the timestamp %v, want a time between %v and now", when, began)
 		}
 	}
 	want := "old 1\nold 2\nT a\nT b\nT half\nT \nT across the end of a file\nT c\nby another\nT d\n"
@@ -107,8 +113,11 @@ func TestTimestampFileIsBounded(t *testing.T) {
 		}
 	}
 	for n, path := range []string{rotated(timesPath(c.path), 0), rotated(timesPath(c.path), 1)} {
-		if info, err := os.Stat(path); err != nil || info.Size() > MinLogSize+timesHeader {
-			t.Errorf("%d: %v %v", n, info, err)
+		switch info, err := os.Stat(path); {
+		case err != nil:
+			t.Errorf("cannot stat the timestamp file %d: %v", n, err)
+		case info.Size() > MinLogSize+timesHeader:
+			t.Errorf("the timestamp file %d has %d bytes, want at most %d", n, info.Size(), MinLogSize+timesHeader)
 		}
 	}
 }
@@ -166,7 +175,7 @@ func FuzzTimesOfALog(f *testing.F) {
 		check := func(want string) {
 			t.Helper()
 			if got := readAll(t, l, LogRead{Key: key, Times: true}); regexp.MustCompile(`(?m)^\S*T\S*Z `).ReplaceAllString(got, "") != want {
-				t.Errorf("%q", got)
+				t.Errorf("the log with timestamps is %q, want %q once they are removed", got, want)
 			}
 		}
 		check("one\ntwo\n")

@@ -23,8 +23,11 @@ func TestMarks(t *testing.T) {
 			t.Errorf("under %x: %x, want %x", c.present, limit, c.limit)
 		}
 		text := fmt.Sprintf("Max x  1 2 y\nMax file locks            17                   %-20d locks     \nMax z  3 4 z\n", c.limit)
-		if got, marked := NodeIn(parseLockLimit([]byte(text)).Max); marked != (c.limit != 0) || marked && got != m {
-			t.Errorf("%x read as %v %v", c.limit, got, marked)
+		switch got, marked := NodeIn(parseLockLimit([]byte(text)).Max); {
+		case marked != (c.limit != 0):
+			t.Errorf("the limit %x is read as marked: %t, want %t", c.limit, marked, c.limit != 0)
+		case marked && got != m:
+			t.Errorf("the limit %x is read as the mark %v, want %v", c.limit, got, m)
 		}
 	}
 }
@@ -36,7 +39,7 @@ func FuzzMarkIn(f *testing.F) {
 	f.Add([]byte("\nMax file locks"))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		if m, marked := NodeIn(parseLockLimit(text).Max); marked && m >= 1<<markBits {
-			t.Errorf("%x", m)
+			t.Errorf("the limits %q give the mark %x, want at most %d bits", text, m, markBits)
 		}
 	})
 }

@@ -29,8 +29,11 @@ func TestProcessTree(t *testing.T) {
 	if _, err := fmt.Fscan(out, &grandchild); err != nil {
 		t.Fatal(err)
 	}
-	if s, found := ReadStat(child); !found || s.Parent != os.Getpid() || s.Exiting() || s.Start == 0 {
-		t.Errorf("stat = %+v, %v", s, found)
+	switch s, found := ReadStat(child); {
+	case !found || s.Parent != os.Getpid():
+		t.Errorf("ReadStat(%d) = %+v, %t; want a process with the parent %d", child, s, found, os.Getpid())
+	case s.Exiting() || s.Start == 0:
+		t.Errorf("ReadStat(%d) = %+v, want a process that has a start time and is not exiting", child, s)
 	}
 	if got := Children(child); !slices.Equal(got, []int{grandchild}) || !slices.Contains(UserPIDs(), grandchild) {
 		t.Errorf("children = %v, want %d", got, grandchild)
