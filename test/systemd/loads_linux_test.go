@@ -22,7 +22,7 @@ const (
 	mib         = 1 << 20
 )
 
-// loads do not return. They get a size in MiB.
+// loads never return. They get a size in MiB.
 var loads = map[string]func(size int){
 	// The slow leak takes its size at once, and then 2 MiB a second. Like an interpreter, it keeps reading its code.
 	"slow-leak": func(size int) {
@@ -70,12 +70,6 @@ var loads = map[string]func(size int){
 			touch(memory[len(memory)/3:])
 			fmt.Println("steady")
 		}
-	},
-	// This one reports its cgroup, and is the only load that exits.
-	"cgroup": func(int) {
-		cgroup, _ := os.ReadFile("/proc/self/cgroup")
-		fmt.Print(string(cgroup))
-		os.Exit(0)
 	},
 	// A database has a small heap, and reads a file that is larger than the memory.
 	"database": func(size int) {

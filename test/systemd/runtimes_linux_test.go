@@ -230,7 +230,7 @@ func startCopies(t *testing.T) {
 // startPgbench runs PostgreSQL with a table of 1.3 GB. Its pages are nearly empty, because an emulator creates rows slowly.
 func startPgbench(t *testing.T) {
 	startPostgres(t, "-c shared_buffers=256MB")
-	const pgbench = "pgbench -h 127.0.0.1 -U postgres "
+	const pgbench = "PGDATABASE=postgres pgbench -h 127.0.0.1 -U postgres "
 	sh(t, pgbench+"--initialize --init-steps dtGp --scale 10 --fillfactor 10")
 	repeat(t, pgbench+"--no-vacuum --client 16 --jobs 2 --time 60")
 }
@@ -240,36 +240,43 @@ func TestCommandWithLimitLeavesCapIfHostHasSwap(t *testing.T) {
 	skipUnlessGuest(t, runtimes)
 	startContainerNode(t, 1, longLease)
 	const limit = "limits: {memory: 128MiB}"
-	run := func(name, program, fields string) {
-		probe := fmt.Sprintf(`{command: [%s, load, steady, "0"], interval: 1s, timeout: 1h}`, program) // it never ends
-		child := fmt.Sprintf(`{id: main, command: %s, args: [load, steady, "0"], liveness: %s, %s}`, program, probe, fields)
-		sh(t, `echo "{name: $1, children: [$2]}" > /tmp/app.yaml; supnode apply /tmp/app.yaml`, name, child)
+	apps := []struct {
+		name, program, fields string
+		isCapped              bool
+	}{
+		{"before-swap", loadProgram, limit, true},
+		{"limited", loadProgram, limit, false},
+		{"container", "/load", limit + ", image: " + loadImage, false},
+		{"unlimited", loadProgram, "", true},
 	}
-	run("earlier", loadProgram, limit)
-	enableSwap(t, 128)
-	run("limited", loadProgram, limit)
-	run("container", "/load", limit+", image: "+loadImage)
-	run("unlimited", loadProgram, "")
-
-	for _, when := range []string{"before", "after"} {
-		for _, c := range []struct {
-			name, program string
-			isCapped      bool
-		}{
-			{"earlier", loadProgram, true},
-			{"limited", loadProgram, false},
-			{"container", "/load", false},
-			{"unlimited", loadProgram, true},
-		} {
-			cgroup := sh(t, `supnode exec $1/main -- $2 load cgroup 0`, c.name, c.program)
-			if isCapped := strings.Contains(cgroup, "/commands/"); isCapped != c.isCapped {
-				t.Errorf("%s a restart in place, exec in %s ran in %s; capped = %t, want %t", when, c.name, cgroup, isCapped, c.isCapped)
+	// An app's command, its probe and an exec run the same endless load, whose size identifies the app.
+	for i, app := range apps {
+		probe := fmt.Sprintf(`{command: [%s, load, steady, "%d"], interval: 1s, timeout: 1h}`, app.program, i+1)
+		child := fmt.Sprintf(`{id: main, command: %s, args: [load, steady, "%d"], liveness: %s, %s}`, app.program, i+1, probe, app.fields)
+		sh(t, `echo "{name: $1, children: [$2]}" > /tmp/app.yaml; supnode apply /tmp/app.yaml`, app.name, child)
+		if i == 0 {
+			enableSwap(t, 128)
+		}
+	}
+	check := func(when string) {
+		const processes = `pgrep -f "^[/a-z]*/load load steady $1\$"`
+		for i, app := range apps {
+			size := fmt.Sprint(i + 1)
+			sh(t, `supnode exec $1/main -- $2 load steady $3 &> /dev/null &`, app.name, app.program, size)
+			eventually(t, `[ $(`+processes+` | wc -l) = 3 ]`, size)
+			cgroups := sh(t, `for pid in $(`+processes+`); do cat /proc/$pid/cgroup; done | sort -u`, size)
+			for cgroup := range strings.Lines(cgroups) {
+				if isCapped := strings.Contains(cgroup, "/commands/"); isCapped != app.isCapped {
+					t.Errorf("%s, a process of %s runs in %q; capped = %t, want %t", when, app.name, cgroup, isCapped, app.isCapped)
+				}
 			}
-			// The cgroup also holds the command and its probe.
-			eventually(t, `[ $(ps -o comm= $(cat /sys/fs/cgroup${1#0::}/cgroup.procs) | grep -cx load) = 2 ]`, cgroup)
-		}
-		if when == "before" {
-			sh(t, `supnode nodes restart n1`)
+			// Commands without limits get a new shared cgroup after a restart in place.
+			if app.fields != "" && strings.Contains(cgroups, "\n") {
+				t.Errorf("%s, the processes of %s run in %q, want the one cgroup that has its limit", when, app.name, cgroups)
+			}
 		}
 	}
+	check("at first")
+	sh(t, `supnode nodes restart n1`)
+	check("after a restart in place")
 }
