@@ -28,7 +28,7 @@ func TestLegacyTextsMatchTheSource(t *testing.T) {
 	}
 	verbs := regexp.MustCompile(`%\w`)
 	for _, text := range legacyTexts {
-		if !strings.Contains(source.String(), ".text("+strconv.Quote(text.current)) {
+		if !regexp.MustCompile(`\.text\(\s*` + regexp.QuoteMeta(strconv.Quote(text.current))).MatchString(source.String()) {
 			t.Errorf("no call of State.text uses %q", text.current)
 		}
 		if !slices.Equal(verbs.FindAllString(text.current, -1), verbs.FindAllString(text.legacy, -1)) {
