@@ -18,6 +18,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"testing/fstest"
 
@@ -90,7 +91,16 @@ func sleeper(id string) map[string]any {
 }
 
 // A released version's data opens whole, can be upgraded, and its backups stay readable (E1).
-func TestReleasedDataOpens(t *testing.T) { eachRelease(t, testReleasedData) }
+func TestReleasedDataOpens(t *testing.T) {
+	// The releases of one format share a fixture, and so a node ID. Two nodes with one ID kill each other's processes
+	// as leftovers, so they take turns.
+	var turns [format.Version + 1]sync.Mutex
+	eachRelease(t, func(t *testing.T, r cluster.Release) {
+		turns[r.Format].Lock()
+		t.Cleanup(turns[r.Format].Unlock)
+		testReleasedData(t, r)
+	})
+}
 
 func testReleasedData(t *testing.T, r cluster.Release) {
 	if expect.Updating() {
