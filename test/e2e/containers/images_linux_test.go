@@ -82,7 +82,8 @@ func TestChildThatWaitsForAPullShowsWhy(t *testing.T) {
 	}
 	h.Run("supnode stop shop/web")
 	s.Stall.Store(true)
-	s.RunOn("n1", "podman rmi -af")
+	// Podman fails if the node removes one of the stopped containers at the same moment.
+	s.RunOn("n1", "timeout 60 sh -c 'until podman rmi -af; do sleep 0.1; done'")
 	h.Run("$BINARY restart shop/web.1 > /dev/null 2>&1 &")
 	h.Await("supnode ps", "waiting for n1 to pull its image")
 	s.Stall.Store(false)
