@@ -20,3 +20,23 @@ release 1000 /bin/echo
 if release 2000 /bin/false; then exit 1; fi
 [ "$(supnode ps blog | grep -c 'web.*running')" = 2 ]
 supnode sup export blog | has 2000
+
+# A second rollback undoes the first.
+release 3000 /bin/echo
+supnode rollback --watch 0 blog
+supnode sup export blog | has 1000
+supnode rollback --watch 0 blog
+supnode sup export blog | has 3000
+
+# A job that has not changed runs again on request.
+runs() { supnode logs blog/announce | grep -c 3000; }
+before=$(runs)
+supnode restart blog/announce
+await '[ "$(runs)" -gt $before ]'
+
+# A stopped child stays down until a deploy changes it.
+supnode stop shop/web
+supnode apply --watch 0 shop.yaml
+supnode ps shop/web.1 | has stopped
+sed 's/port: 8000/port: 8010/' shop.yaml | supnode apply --watch 0 -
+supnode ps shop/web.1 | has running

@@ -1,7 +1,7 @@
 ## Now change both `v1`
 sed -i s/v1/v2/ shop.yaml
 block
-## Change both `v2`
+## change both `v2`
 sed -i s/v2/broken/ shop.yaml
 exits 1 block
 ## Return to the last version
