@@ -106,6 +106,14 @@ func watch(c *actor.Context, watcher *actor.Typed[*struct{}]) {
 	$(example 'actor.Down')
 }
 
+func dependencies() {
+	$(example 'OnTerminate')
+}
+
+func replyLater(fetcher *actor.Typed[*struct{}], Fetch actor.CallMessage[string, string], download func(context.Context, string) (string, error)) {
+	$(example 'actor.Later')
+}
+
 func testOne(t *testing.T, counter actor.Behavior) {
 	$(example 'actortest.Start')
 }
@@ -118,6 +126,7 @@ END
 go build -C "$ROOT" -o "$PWD/program" "$PWD/main.go"
 SUPNODE=./program start_node 1
 await 'has "2 audio/song.wav <nil>" < result'
+supnode children call pool/w1 process '"cat.png"' | has images/cat.png
 
 # The program in the root package's overview runs as it is written.
 sed -n '/^\/\/.package main/,/^\/\/.}/s|^//||p' "$ROOT/doc.go" > overview.go
