@@ -166,7 +166,8 @@ func (s *server) readReplica(ctx context.Context, q Query) (Answer, error) {
 // but does not claim that anything is absent.
 func (s *server) answerFromReplica(ctx context.Context, q Query) (Answer, error) {
 	a, err := s.answerInTurn(ctx, q)
-	if !claimsAbsence(q, err) {
+	abandoned := err != nil && errors.Is(err, ctx.Err())
+	if abandoned || !claimsAbsence(q, err) {
 		return a, err
 	}
 	needed := s.knownIndex()
@@ -176,7 +177,7 @@ func (s *server) answerFromReplica(ctx context.Context, q Query) (Answer, error)
 	wait, cancel := context.WithTimeout(ctx, catchUpWait)
 	defer cancel()
 	if s.node.router.LeaderName() != "" && s.replica.FSM.WaitIndex(wait, needed) == nil {
-		return s.answer(q)
+		return s.answerInTurn(ctx, q)
 	}
 	return Answer{}, &sup.Problem{Code: sup.CodeNoLeader, Node: s.node.cfg.Name, Detail: fmt.Sprintf(
 		"server %s has not caught up with the cluster, so its answer could be incomplete: %s", s.node.cfg.Name, s.node.router.Diagnosis())}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -28,12 +29,41 @@ func TestListsWaitForAProcessorButLookupsDoNot(t *testing.T) {
 				c.fail("a lookup (stale: %t) waited for the lists: %v", stale, err)
 			}
 		}
-		if err := read(Query{Kind: QueryEvents, Stale: true}); err != nil {
-			c.fail("a subscriber's read of events waited for the lists: %v", err)
+		for _, q := range []Query{
+			{Kind: QueryEvents, Stale: true},
+			{Kind: QueryEvents, Limit: 1},
+			{Kind: QueryNames, Name: "absent"},
+			{Kind: QueryCount, Supervisor: "absent"},
+			{Kind: QueryChildren, Supervisor: "absent", ReplicaOf: "web"},
+		} {
+			began := time.Now()
+			if err := read(q); time.Since(began) >= time.Second {
+				c.fail("the lookup %+v waited for the lists: %v", q, err)
+			}
 		}
 		time.AfterFunc(time.Second/2, func() { <-computing })
 		if err := read(Query{Kind: QueryNodes}); err != nil {
 			c.fail("a list failed instead of waiting for its turn: %v", err)
+		}
+	})
+	if l.violation != "" {
+		t.Errorf("%s\n%s", l.violation, l.history())
+	}
+}
+
+func TestFollowerDropsAnAbandonedList(t *testing.T) {
+	l := runVirtual(t, 1, "", withDefaultLease, func(c *randomCluster) {
+		leader := c.leader()
+		isFollower := func(h *host) bool { return h != leader && h.running().server() != nil }
+		n := c.hosts[slices.IndexFunc(c.hosts, isFollower)].running()
+		computing := n.server().computing
+		for range cap(computing) {
+			computing <- struct{}{}
+		}
+		ctx, cancel := context.WithTimeout(c.ctx, time.Second)
+		defer cancel()
+		if _, err := n.Read(ctx, Query{Kind: QuerySupervisors, Stale: true}); !errors.Is(err, context.DeadlineExceeded) {
+			c.fail("a list whose client gave up while other lists had every processor returned %v, want the client's timeout", err)
 		}
 	})
 	if l.violation != "" {
