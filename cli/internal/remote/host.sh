@@ -78,10 +78,12 @@ inspect() {
 }
 
 # members SOCKET reports the cluster's nodes and revoked certificates if the host's node reaches a leader.
+# It reports both or neither, because nodes without revocations would look like a cluster that has revoked nothing.
 members() {
   timeout 20 $bin nodes list --addr "unix:$1" -o json > nodes.json || return 0
+  timeout 20 $bin cluster show --addr "unix:$1" -o json > cluster.json || return 0
   report_file nodes nodes.json
-  if timeout 20 $bin cluster show --addr "unix:$1" -o json > cluster.json; then report_file cluster cluster.json; fi
+  report_file cluster cluster.json
 }
 
 install_packages() {

@@ -185,10 +185,8 @@ func (t *Target) Members(ctx context.Context) ([]sup.NodeInfo, []sup.Revoked, er
 		return nil, nil, fmt.Errorf("%s: read the output of supnode nodes list: %w", t, err)
 	}
 	var cluster struct{ Revoked []sup.Revoked }
-	if found["@cluster"] != nil {
-		if err := json.Unmarshal(found.file("@cluster"), &cluster); err != nil {
-			return nil, nil, fmt.Errorf("%s: read the output of supnode cluster show: %w", t, err)
-		}
+	if err := json.Unmarshal(found.file("@cluster"), &cluster); err != nil {
+		return nil, nil, fmt.Errorf("%s: read the output of supnode cluster show: %w", t, err)
 	}
 	return list.Nodes, cluster.Revoked, nil
 }

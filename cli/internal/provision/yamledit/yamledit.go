@@ -22,7 +22,7 @@ func Format(indent, key, value string) string {
 
 var comment = regexp.MustCompile(`(?:^|\s)(#.*)`)
 
-// Set replaces the lines of blockNamkey but keeps their comments, or adds the key to the end of its block.
+// Set replaces the lines of a key in a block but keeps their comments, or adds the key to the end of the block.
 func Set(text, blockName, key, value string) string {
 	text = strings.TrimSuffix(text, "\n") + "\n"
 	lines := slices.Collect(strings.Lines(text))
