@@ -25,7 +25,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: "1.26"
+          check-latest: true # the module packaging needs a later patch release than go.mod names
       - run: .ci/run docs lint apidiff test
 
   # .ci/install needs Debian, and the tests create namespaces and mounts.
