@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,8 +19,6 @@ const (
 	slowWork     = 800 * time.Millisecond
 	slowHost     = 0.22
 
-	// outageLength outlasts every lease.
-	outageLength = 5 * time.Second
 	// maxRecoveryRatio ends the wait for replicas that do not return. Their result is then this value.
 	maxRecoveryRatio = 2.5
 )
@@ -27,28 +26,33 @@ const (
 // An outage makes all replicas of the supervisor app/web start again. It returns when its cause has ended.
 type outage func(*smallCluster, context.Context) error
 
+// outageLength outlasts every lease. It is 5 s with the default lease.
+func (s *smallCluster) outageLength() time.Duration { return s.leaseTTL + 2*time.Second }
+
 func (s *smallCluster) cutPower(ctx context.Context) error {
 	kill := func(n *cluster.Node) error { return n.Kill() } // its guardian then kills the commands
-	return errors.Join(s.onServers(kill), sleep(ctx, outageLength), s.onServers((*cluster.Node).Start))
+	return errors.Join(s.onServers(kill), sleep(ctx, s.outageLength()), s.onServers((*cluster.Node).Start))
 }
 
 func (s *smallCluster) pauseServers(ctx context.Context) error {
-	return errors.Join(s.onServers((*cluster.Node).Pause), sleep(ctx, outageLength), s.onServers((*cluster.Node).Resume))
+	return errors.Join(s.onServers((*cluster.Node).Pause), sleep(ctx, s.outageLength()), s.onServers((*cluster.Node).Resume))
 }
 
 func (s *smallCluster) partition(ctx context.Context) error {
 	for _, name := range s.servers() {
 		s.Net.Isolate(name)
 	}
-	return errors.Join(sleep(ctx, 2*outageLength), s.Net.Join())
+	return errors.Join(sleep(ctx, 2*s.outageLength()), s.Net.Join())
 }
 
-// restartGroup restarts the sub-supervisor of the replicas, as the crash of a sibling does under one_for_all.
+// restartGroup restarts the sub-supervisor of the replicas, as the crash of a sibling does under one_for_all. The
+// recovery begins with its request.
 func (s *smallCluster) restartGroup(ctx context.Context) error {
 	client := s.Client()
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, time.Second) // the request would wait for all replicas
 	defer cancel()
+	s.recoveryBegan = time.Now()
 	if op := client.Operate(ctx, history.OpRestart, history.Key{Supervisor: "app", Child: "web"}, nil, "group"); op.Outcome == history.Refused {
 		return errors.New(op.Detail)
 	}
@@ -72,7 +76,7 @@ func (b *bench) slowStarts(m *metric, begin outage) runFunc {
 			return err
 		}
 		ownWork := slowReplicas * slowWork.Seconds() / (3 * slowHost)
-		began := time.Now()
+		began := cmp.Or(s.recoveryBegan, time.Now())
 		s.children.await(ctx, slowReplicas, time.Duration(maxRecoveryRatio*ownWork*float64(time.Second)))
 		v.add(m, min(time.Since(began).Seconds()/ownWork, maxRecoveryRatio))
 		log.Printf("%s: %d starts of %d replicas", v.name, s.children.starts.Load(), slowReplicas)
@@ -137,14 +141,14 @@ func (b *bench) recoverWith(ctx context.Context, v *version, headroom float64) (
 	if err != nil {
 		return 0, false, err
 	}
-	if err := errors.Join(s.limitServers(headroom*need), sleep(ctx, 2*outageLength), s.pauseServers(ctx)); err != nil {
+	if err := errors.Join(s.limitServers(headroom*need), sleep(ctx, 2*s.outageLength()), s.pauseServers(ctx)); err != nil {
 		return 0, false, err
 	}
 	began := time.Now()
 	for time.Since(began) < headroomLimit && s.children.await(ctx, replicas, headroomLimit-time.Since(began)) {
 		took = time.Since(began)
 		starts := s.children.starts.Load()
-		if sleep(ctx, 2*outageLength) == nil && s.children.starts.Load() == starts && s.children.serving.Load() == replicas {
+		if sleep(ctx, 2*s.outageLength()) == nil && s.children.starts.Load() == starts && s.children.serving.Load() == replicas {
 			return took, true, nil
 		}
 	}

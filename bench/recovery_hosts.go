@@ -25,6 +25,9 @@ type smallCluster struct {
 	hosts    *quota.Hosts
 	program  string
 	children *census
+	leaseTTL time.Duration
+
+	recoveryBegan time.Time // zero unless that was before the outage's function returned
 }
 
 // startSmallCluster starts three servers and some agents. The servers run commands only if there are no agents.
@@ -34,7 +37,7 @@ func (b *bench) startSmallCluster(ctx context.Context, v *version, agents int) (
 	if err != nil {
 		return nil, err
 	}
-	s := &smallCluster{program: b.slowStart}
+	s := &smallCluster{program: b.slowStart, leaseTTL: b.lease.TTL}
 	s.Cluster, err = cluster.New(cluster.Config{
 		Binary: v.supnode, Dir: dir, Nodes: 3 + agents, Servers: 3, Timing: b.lease, FastFailover: "off",
 		Proxied: agents == 0, Allow: []string{b.slowStart}, Settings: `exec: {cgroup: "off"}`,

@@ -45,7 +45,8 @@ func New(names ...string) (_ *Hosts, err error) {
 		}
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("create cgroups with the controller cpu, which needs root: %w", err), h.Close())
+		err = fmt.Errorf("create cgroups, which needs root and the controller cpu enabled in %s: %w", mount, err)
+		return nil, errors.Join(err, h.Close())
 	}
 	return h, nil
 }
