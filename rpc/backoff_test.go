@@ -2,9 +2,11 @@ package rpc_test
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -12,6 +14,7 @@ import (
 
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/virtualtime"
 )
 
@@ -194,4 +197,42 @@ func TestA10TunnelsAreDialedDuringAPause(t *testing.T) {
 			t.Errorf("5 tunnels led to %d handshakes", got)
 		}
 	})
+}
+
+// abandoningConn closes its sending side after its first write, as a client does whose dial has timed out.
+type abandoningConn struct {
+	*net.TCPConn
+	abandoned func()
+}
+
+func (c abandoningConn) Write(b []byte) (int, error) {
+	defer c.abandoned()
+	defer c.CloseWrite()
+	return c.TCPConn.Write(b)
+}
+
+func TestA10ServerSkipsTheHandshakeOfAClosedClient(t *testing.T) {
+	paused, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := net.Dial("tcp", paused.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	c.SetDeadline(time.Now().Add(await.Timeout))
+	resume := sync.OnceFunc(func() { open(t, rpc.Config{Node: "n1", Listener: paused, TLS: issue(t, newCA(t), "n1")}) })
+
+	var answered bool
+	client := tls.Client(abandoningConn{c.(*net.TCPConn), resume}, &tls.Config{
+		InsecureSkipVerify: true,
+		VerifyConnection: func(tls.ConnectionState) error {
+			answered = true
+			return nil
+		},
+	})
+	if err := client.Handshake(); answered || errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("Handshake() = %v, and the server sent its certificate: %t; want a prompt refusal without it", err, answered)
+	}
 }

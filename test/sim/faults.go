@@ -242,6 +242,16 @@ func (w *World) partition(d int64) {
 	}
 }
 
+// isolate temporarily cuts a host off from all others.
+func (w *World) isolate(victim *host, d int64) {
+	for _, h := range w.hosts {
+		if h != victim {
+			w.cutFor(h, victim, d)
+			w.cutFor(victim, h, d)
+		}
+	}
+}
+
 // cutFor temporarily cuts one direction. Its streams break when either side times out.
 func (w *World) cutFor(a, b *host, d int64) {
 	w.tracef("cut %s -> %s for %.3fs", a.name, b.name, float64(d)/1e9)

@@ -26,12 +26,7 @@ func (w *World) operatePair() {
 	}
 	w.isolated = victim
 	d := 2 * w.raft.lease().TTL
-	for _, h := range w.hosts {
-		if h != victim {
-			w.cutFor(h, victim, d)
-			w.cutFor(victim, h, d)
-		}
-	}
+	w.isolate(victim, d)
 	w.after(d, tagFault, func() { w.isolated = nil })
 	c := fsm.Command{RollingRestart: &fsm.RollingRestart{Supervisor: pairSupervisor}}
 	switch w.rng.IntN(3) {

@@ -20,6 +20,8 @@ type rolloutPlan struct {
 	LoseLeader bool
 	// Pair adds a set of two that is changed while the host of one is cut off (S52).
 	Pair bool
+	// Zone adds a set whose hosts are all cut off, and return together (S59a).
+	Zone bool
 	// Projects adds Compose projects whose first start needs a correction (S12a). No lease may expire.
 	Projects bool
 }
@@ -59,6 +61,9 @@ func (w *World) beginRollouts() {
 	}
 	if w.plan.Rollouts.Pair {
 		w.after(second, tagClient, w.operatePair)
+	}
+	if w.plan.Rollouts.Zone {
+		w.after(second, tagClient, w.operateZone)
 	}
 	for i := range w.plan.Rollouts.Services {
 		s := &service{

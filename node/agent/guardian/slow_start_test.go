@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -18,6 +19,7 @@ import (
 	"github.com/supnode/supnode/lease"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
+	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
@@ -57,12 +59,8 @@ func TestOnlyTheWaitForThePortOutlastsInitTimeout(t *testing.T) {
 	}
 }
 
-// Three of the commands share one processor, so each waits for two thirds of the time or more.
-func TestStartIsNotKilledForWaitingForAProcessor(t *testing.T) {
-	machine.SkipUnlessIntegration(t)
-	if ranInParallel(t) {
-		return
-	}
+// pinInPerl returns a statement that confines a Perl program to one processor, which is the same for all programs.
+func pinInPerl(t *testing.T) string {
 	var allowed unix.CPUSet
 	if err := unix.SchedGetaffinity(0, &allowed); err != nil {
 		t.Fatal(err)
@@ -71,8 +69,16 @@ func TestStartIsNotKilledForWaitingForAProcessor(t *testing.T) {
 	for !allowed.IsSet(cpu) {
 		cpu++
 	}
-	pin := fmt.Sprintf(`$mask = "\0" x 128; vec($mask, %d, 1) = 1; syscall(%d, 0, 128, $mask) == 0 or die $!;`, cpu, unix.SYS_SCHED_SETAFFINITY)
-	r, limit := newRig(t), startAllowance()
+	return fmt.Sprintf(`$mask = "\0" x 128; vec($mask, %d, 1) = 1; syscall(%d, 0, 128, $mask) == 0 or die $!;`, cpu, unix.SYS_SCHED_SETAFFINITY)
+}
+
+// Three of the commands share one processor, so each waits for two thirds of the time or more.
+func TestStartIsNotKilledForWaitingForAProcessor(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
+	if ranInParallel(t) {
+		return
+	}
+	r, limit, pin := newRig(t), startAllowance(), pinInPerl(t)
 	start := func(script string, longest time.Duration) agent.Spawn {
 		return r.perl(Program{Ready: &sup.Ready{Notify: true}}, script, func(s *agent.Spawn) {
 			s.InitTimeout, s.MaxInitTimeout, s.ReportInterval = int64(limit), int64(longest), int64(limit/4)
@@ -102,6 +108,36 @@ func TestStartIsNotKilledForWaitingForAProcessor(t *testing.T) {
 	})
 	if !showsLongestWait {
 		t.Errorf("no report of the restart shows the most time that can be left: %+v", r.seen())
+	}
+}
+
+func TestWaitsAreStillMeasuredAfterARestartInPlace(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
+	if _, err := exec.LookPath("perl"); err != nil {
+		t.Skip("perl is not installed")
+	}
+	if ranInParallel(t) {
+		return
+	}
+	r, limit := startRestarting(t), startAllowance()
+	computeFor := func(d time.Duration) Program {
+		script := fmt.Sprintf(`%s select undef, undef, undef, 0.02 until -e "gap"; 1 while time - $^T < %f`, pinInPerl(t), d.Seconds())
+		return Program{Command: "perl", Args: []string{"-e", script}, Ready: &sup.Ready{Notify: true}}
+	}
+	for _, rival := range []string{"a", "b", "c"} {
+		r.spawn(rival, computeFor(time.Hour))
+	}
+	program := computeFor(limit + 3*time.Second)
+	program.Dir = r.dir
+	program.Args[1] = `open F, ">begun"; print F "\n"; close F; ` + program.Args[1]
+	s := spawnOf(sup.Session{Gen: 1, Seq: 1}, "restart", r.index+1, program)
+	s.InitTimeout, s.MaxInitTimeout = int64(limit), int64(time.Hour)
+	r.order(restartOrder{Spawn: must(wire.Encoder.Marshal(s.Spawn))})
+	r.read("begun")
+
+	r.restart(false, func(int) { r.touch("gap") })
+	if end := r.await("Ended", "restart"); !strings.Contains(end, "exit status 0") {
+		t.Errorf("a start that shared its processor with three others ended with %s, want it to finish its work", end)
 	}
 }
 
