@@ -167,13 +167,13 @@ func withExamples(t *testing.T, script string, blocks [][]string, covered map[in
 	})
 }
 
-// guidePaths returns the paths of the guides and of the README.
+// guidePaths returns the paths of the guides, the README and the troubleshooting page.
 func guidePaths(t *testing.T) []string {
 	pages, err := filepath.Glob("../../docs/guides/*.md")
 	if len(pages) == 0 {
 		t.Fatalf("found no guides: %v", err)
 	}
-	return append(pages, "../../README.md")
+	return append(pages, "../../README.md", "../../docs/operating/troubleshooting.md")
 }
 
 // guideScript returns the script in testdata/guides that has the name of a page, or "", and the blocks

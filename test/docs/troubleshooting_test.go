@@ -30,7 +30,7 @@ func TestTroubleshootingQuotesRealMessages(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, page, _ := strings.Cut(read(t, filepath.Join(root, "docs", "operating", "troubleshooting.md")), "\n## ")
-	messages := regexp.MustCompile("(?m)^\\| `([^`]+)` \\|").FindAllStringSubmatch(page, -1)
+	messages := regexp.MustCompile("(?m)^### `([^`]+)`$").FindAllStringSubmatch(page, -1)
 	if len(messages) < 30 {
 		t.Fatalf("found only %d messages", len(messages))
 	}
