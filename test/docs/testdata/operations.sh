@@ -152,6 +152,7 @@ for h in n2 n3; do
 done
 servers_up 3
 supnode sup show pool
+on n1 supnode notify rm
 
 # Restore the snapshot after losing all disks.
 for h in n1 n2 n3; do on $h systemctl stop supnode; done
