@@ -33,3 +33,9 @@ await 'get -H "X-Forwarded-For: 192.0.2.1" http://shop.example.com:8080 | has "f
 
 example 'Caddyfile' | supnode apply -
 await 'get -ki --compressed https://shop.example.com | has gzip | has "https for 127.0.0.1"'
+
+eval "$(example 'hash-password')"
+example 'basicauth' | sed 's/^/            /' > basicauth.txt
+example 'Caddyfile' | sed -e '/encode gzip/r basicauth.txt' -e '/id: caddy/a\    secrets: {PASSWORD_HASH: site-password}' | supnode apply -
+await 'get -ki https://shop.example.com | has " 401"'
+await 'get -k -u "guest:correct horse" https://shop.example.com | has "https for 127.0.0.1"'
