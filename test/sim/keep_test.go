@@ -52,3 +52,11 @@ func TestOutagesDoNotDisturbKeepCommands(t *testing.T) {
 func TestStopAfterFailedRename(t *testing.T) {
 	swarm(t, []uint64{201429490}, Options{Tune: addKeep})
 }
+
+// In this history, the cluster is recovered while a stopped supervisor starts again. That start fails, so the record
+// of the earlier run returns with its count of restarts.
+func TestRestartsOfAnEarlierRunAreNotCountedAgainAfterARecovery(t *testing.T) {
+	if r := Run(553525982, Options{Tune: addKeep}); r.Violation != nil {
+		t.Error(r.Violation)
+	}
+}

@@ -26,6 +26,7 @@ type window struct {
 	total   uint64  // counted restarts, as the state says
 	stamps  []int64 // cluster times of those that may be within the window
 	up      bool    // it has started
+	absent  bool    // the restored state did not list it
 	over    mark    // when it exceeded its intensity; zero: it did not
 }
 
@@ -93,6 +94,10 @@ func (g *ledger) watchWindow(st *fsm.State, h *fsm.Supervisor, a fsm.Applied, ev
 		x = &window{name: h.Name, created: h.Created, in: *h.Spec.Intensity}
 		g.windows.all = append(g.windows.all, x)
 	}
+	if x.absent && h.Created < a.Index { // a failed start has brought back the stopped record that it had replaced
+		x.total = counted(h)
+	}
+	x.absent = false
 	was, least := x.status, x.in.MaxRestarts
 	changed := *h.Spec.Intensity != x.in // the entry applied a manifest, before or after its other commands
 	if changed {
@@ -200,7 +205,7 @@ func (v *windows) restored(b backup, st *fsm.State) {
 		}
 		h := st.Supervisor(x.name)
 		if h == nil || h.Created != x.created {
-			x.total = 0
+			x.total, x.absent = 0, true
 			lost = append(lost, x)
 			continue
 		}
