@@ -47,7 +47,9 @@ func (sv *supervisor) replicasBeside(c *Child) int {
 
 // wouldSpread reports whether PlanRebalance would move c, whose node has all replicas of its set.
 func (s *State) wouldSpread(c *Child) bool {
-	if s.Selector(c).Kind != sup.SelectSpread || s.Node(c.Node).Status != MemberUp || !s.isMovable(c) || !s.isFreelyPlaced(c) {
+	node := s.Node(c.Node)
+	nodeRunsIt := node.Status == MemberUp && node.Session == c.Session // the children of an ended session are freed in batches
+	if !nodeRunsIt || s.Selector(c).Kind != sup.SelectSpread || !s.isMovable(c) || !s.isFreelyPlaced(c) {
 		return false
 	}
 	b := balance{s: s}
