@@ -44,10 +44,8 @@ func (n *Node) awaitLastEvent(ctx context.Context) (uint64, error) {
 // comes from another cluster or from before a restore.
 func (n *Node) Follow(ctx context.Context, since uint64, f func(sup.Event) error) error {
 	if n.server() == nil { // a long poll would report an ID from another history only when it expires
-		if a, err := n.Read(ctx, Query{Kind: QueryEvents, Stale: true, Since: since, Limit: 1}); err == nil && a.LastEvent < since {
-			if err := OtherHistory(ctx, n, since); err != nil {
-				return err
-			}
+		if err := n.checkHistory(ctx, since); err != nil {
+			return err
 		}
 	}
 	for {
@@ -90,7 +88,7 @@ func (n *Node) eventsAfter(ctx context.Context, since uint64) ([]sup.Event, erro
 			}
 		}
 		if err == nil && a.LastEvent < since {
-			err = OtherHistory(ctx, n, since)
+			err = n.checkHistory(ctx, since)
 		}
 		if err != nil || len(a.Events) > 0 {
 			return a.Events, err
@@ -107,6 +105,24 @@ func (n *Node) eventsAfter(ctx context.Context, since uint64) ([]sup.Event, erro
 			return nil, n.life.ClosingErr()
 		}
 	}
+}
+
+// checkHistory returns the result of OtherHistory, unless a replica already has the event since. The subscriptions of a
+// node share the check, because hundreds of them would exceed the leader's limit on calls in progress.
+func (n *Node) checkHistory(ctx context.Context, since uint64) error {
+	check := func(ctx context.Context) (Answer, error) {
+		a, err := n.Read(ctx, Query{Kind: QueryEvents, Stale: true, Since: since, Limit: 1})
+		if err != nil || a.LastEvent >= since {
+			return a, nil // the subscription's own read reports a lasting error
+		}
+		return a, OtherHistory(ctx, n, since)
+	}
+	if rpc.ClientOf(ctx) != nil { // the answer depends on the client's role
+		_, err := check(ctx)
+		return err
+	}
+	_, err := n.historyChecks.Do(ctx, since, check)
+	return err
 }
 
 // pollEvents asks another server for events. The subscriptions of a node share their calls, and only those that

@@ -91,8 +91,9 @@ type Node struct {
 	atLeader leaderMethods
 	restarts restartSlot
 
-	eventPolls   eventpoll.Group[Answer]
-	newestPolled atomic.Uint64 // the newest event of the server that has answered last
+	eventPolls    eventpoll.Group[Answer]
+	historyChecks eventpoll.Group[Answer]
+	newestPolled  atomic.Uint64 // the newest event of the server that has answered last
 
 	roleMu     bubble.Mutex           // serializes role changes and shutdown
 	serving    atomic.Pointer[server] // nil on an agent
