@@ -77,5 +77,11 @@ func TestRule_S41_CallThatEndsInTheQueueIsNeverWritten(t *testing.T) {
 		if diff := cmp.Diff([]string{"cancel 2"}, take()); diff != "" {
 			t.Errorf("the second batch (-want +got):\n%s", diff)
 		}
+
+		newest := call(t.Context(), "fourth", time.Second)
+		take()
+		if err := <-newest; err != actor.ErrTimeout {
+			t.Errorf("the last call of a written batch returned %v, want ErrTimeout", err)
+		}
 	})
 }
