@@ -114,8 +114,11 @@ func (h *backupHosts) useS3() {
 	h.Cleanup(func() { cancel(); <-ended; log.Close() })
 	h.Must(<-started)
 	await.Nil(h, "SeaweedFS listens", func() error {
-		_, err := harness.Get(addr + "/status")
-		return err
+		if _, err := harness.Get(addr + "/status"); err != nil {
+			output, _ := os.ReadFile(log.Name())
+			return fmt.Errorf("%w; its log:\n%s", err, output)
+		}
+		return nil
 	})
 	h.repository = "s3:http://" + addr + "/shop"
 }
