@@ -188,7 +188,9 @@ func TestNothingIsIssuedUnderAReplacedCA(t *testing.T) {
 	await.True(t, "the next second, which is the resolution of certificates", func() bool { return time.Now().Unix() > created })
 	supnode(0, "tls init --dir new n1=10.0.0.1")
 	supnode(0, "context add other --addr https://10.0.0.1:8101 --ca-cert new/ca.pem")
+	original := read("cluster/n1/n1.pem")
 	supnode(0, "tls renew --dir cluster n1") // the context of this cluster still has its CA
+	write("cluster/n1/n1.pem", original)     // one that is younger than the new CA would count as evidence against that CA
 	refuses := func(evidence string) {
 		t.Helper()
 		for _, line := range []string{"init n2=10.0.0.2", "tls renew --dir cluster n1", "tls renew --dir cluster ca", "tls init --dir cluster n3"} {
