@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -70,7 +71,7 @@ func (b *bench) startSmallCluster(ctx context.Context, v *version, agents int) (
 			settings += "exec: null\n"
 		}
 		n := s.Node(name)
-		n.Wrapper = s.hosts.Wrapper(name)
+		n.Wrapper = s.hosts.Wrapper(name, i%runtime.NumCPU())
 		if err := n.Configure(settings); err != nil {
 			return nil, err
 		}

@@ -78,9 +78,11 @@ func (h *Hosts) Limit(name string, share float64) error {
 	return errors.Join(write(dir, "cpu.cfs_period_us", periodText), write(dir, "cpu.cfs_quota_us", quotaText))
 }
 
-// Wrapper returns a command that executes its further arguments as the node of a host.
-func (h *Hosts) Wrapper(name string) []string {
-	return []string{"/bin/sh", "-c", `echo $$ > "$0" && exec "$@"`, filepath.Join(h.Dir, name, "node", "cgroup.procs")}
+// Wrapper returns a command that executes its further arguments as the node of a host, on one processor. The kernel
+// hands a small quota whole to the processor that asks first, so a node on another one than its commands would starve.
+func (h *Hosts) Wrapper(name string, cpu int) []string {
+	procs := filepath.Join(h.Dir, name, "node", "cgroup.procs")
+	return []string{"/bin/sh", "-c", `echo $$ > "$0" && exec "$@"`, procs, "taskset", "-c", strconv.Itoa(cpu)}
 }
 
 // JoinCommands moves the calling process among the commands of a host. dir is Hosts.Dir.
