@@ -5,10 +5,11 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+const zonedSupervisor sup.Name = "zoned"
+
 const (
-	zonedSupervisor sup.Name = "zoned"
-	zonedReplicas            = 12
-	lostZone                 = "b"
+	zonedReplicas = 12
+	lostZone      = "b"
 )
 
 // operateZone starts a replica set that only the hosts of one zone can run, and then cuts that zone off again and again.
