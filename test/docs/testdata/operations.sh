@@ -164,3 +164,11 @@ echo yes | on n1 supnode raft recover /var/lib/supnode --from state.snap --node 
 on n1 systemctl start supnode
 servers_up 1
 supnode sup show pool
+
+# The certificate and the context for a new address of n3.
+export SUPNODE_CONFIG_DIR=$PWD/config
+mkdir old
+mv cluster/n3.pem cluster/n3-key.pem old
+on n1 supnode tls init --dir cluster n3=10.0.0.33
+on n1 supnode context add cluster --replace --addr https://10.0.0.1:8101,https://10.0.0.4:8101,https://10.0.0.33:8101 --ca-cert cluster/ca.pem --token-file cluster/admin.token
+supnode context list | grep 10.0.0.33:8101
