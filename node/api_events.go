@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"time"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/rpc"
@@ -97,8 +98,13 @@ func (n *Node) eventsAfter(ctx context.Context, since uint64) ([]sup.Event, erro
 		if s == nil || moved == nil || n.currentServer() != s { // a removal or a stall may have preceded After
 			continue
 		}
+		var checkAgain <-chan time.Time
+		if a.LastEvent < since { // checkHistory may not have reached the leader
+			checkAgain = time.After(historyCheckTimeout)
+		}
 		select {
 		case <-moved:
+		case <-checkAgain:
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-n.life.Closing():
