@@ -33,15 +33,16 @@ func askHosts(ctx context.Context, targets []*remote.Target, situation *provisio
 	var mu sync.Mutex // guards situation
 	situation.SeenUp = map[sup.NodeName]string{}
 	return remote.Each(running, func(t *remote.Target) error {
-		nodes, revoked, err := t.Members(ctx)
+		m, err := t.Members(ctx)
 		mu.Lock()
 		defer mu.Unlock()
-		for _, n := range nodes {
+		for _, n := range m.Nodes {
 			if isUp(n) {
 				situation.SeenUp[n.Name] = n.Addr
 			}
 		}
-		situation.Revoked = append(situation.Revoked, revoked...)
+		situation.Revoked = append(situation.Revoked, m.Revoked...)
+		situation.HostKnowsRevocations = situation.HostKnowsRevocations || m.KnowsRevocations
 		return err
 	})
 }

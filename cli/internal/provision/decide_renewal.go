@@ -204,8 +204,8 @@ func (d *decider) planCertificate(h Inspected, trusted []*x509.Certificate) (cop
 
 // mayReadmit reports whether next would escape a revocation of the host's certificate that no node can report.
 func (d *decider) mayReadmit(h Inspected, next *x509.Certificate) bool {
-	reachesLeader := !d.result.Partial || len(d.SeenUp) > 0
-	return !reachesLeader && next.NotBefore.After(h.Certificate.NotBefore)
+	knowsRevocations := !d.result.Partial || d.HostKnowsRevocations
+	return !knowsRevocations && next.NotBefore.After(h.Certificate.NotBefore)
 }
 
 // isLeftToIssuer reports whether a host's certificate is short-lived. One that ends together with its CA does

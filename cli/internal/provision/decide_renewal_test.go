@@ -221,6 +221,9 @@ func TestDecideRenewals(t *testing.T) {
 		{"expired, after tls renew", 2000, -5, n1, steps{silent, tlsRenew}},
 		{"expired, after tls renew elsewhere", 2000, -5, n1, steps{silent, tlsRenew, (*aged).loseKey}},
 		{"expired, after tls renew elsewhere, and a host reaches the leader", 2000, -5, n1, steps{silent, tlsRenew, (*aged).loseKey, func(a *aged) {
+			a.SeenUp, a.HostKnowsRevocations = map[sup.NodeName]string{"n1": "10.0.0.1:7101"}, true
+		}}},
+		{"expired, after tls renew elsewhere, and a host lists only the nodes", 2000, -5, n1, steps{silent, tlsRenew, (*aged).loseKey, func(a *aged) {
 			a.SeenUp = map[sup.NodeName]string{"n1": "10.0.0.1:7101"}
 		}}},
 		{"due and stopped, after tls renew elsewhere", 2000, 5, n1, steps{(*aged).stop, tlsRenew, (*aged).loseKey}},

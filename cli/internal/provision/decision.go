@@ -31,6 +31,8 @@ type Situation struct {
 	Now          time.Time     // on this machine
 	Revoked      []sup.Revoked // as far as the cluster or the listed hosts tell
 	EventHistory int64         // the cluster's setting, if it answers
+	// HostKnowsRevocations says, without Members, that one of the listed hosts has read Revoked from the leader.
+	HostKnowsRevocations bool
 	// Expiring has an entry for each member that has listed its problems: whether a certificate is among them.
 	Expiring   map[sup.NodeName]bool
 	HasRenewed bool // an earlier round of this run has installed certificates

@@ -78,11 +78,10 @@ inspect() {
 }
 
 # members SOCKET reports the cluster's nodes and revoked certificates if the host's node reaches a leader.
-# It reports both or neither, because nodes without revocations would look like a cluster that has revoked nothing.
 members() {
   timeout 20 $bin nodes list --addr "unix:$1" -o json > nodes.json || return 0
-  timeout 20 $bin cluster show --addr "unix:$1" -o json > cluster.json || return 0
   report_file nodes nodes.json
+  timeout 20 $bin cluster show --addr "unix:$1" -o json > cluster.json || return 0
   report_file cluster cluster.json
 }
 

@@ -173,22 +173,40 @@ func (t *Target) facts(found reports, loginIPs []string) provision.Inspected {
 	return h
 }
 
-// Members asks the host's node for the members of its cluster and for the revoked certificates. It returns
-// neither if the node reaches no leader.
-func (t *Target) Members(ctx context.Context) ([]sup.NodeInfo, []sup.Revoked, error) {
+// Membership is what a host's node knows about its cluster. It is empty if the node reaches no leader.
+type Membership struct {
+	Nodes            []sup.NodeInfo
+	Revoked          []sup.Revoked
+	KnowsRevocations bool // false if the node lost the leader after it had listed the nodes
+}
+
+// Members asks the host's node for the members of its cluster and for the revoked certificates.
+func (t *Target) Members(ctx context.Context) (Membership, error) {
 	found, err := t.run(ctx, "members "+provision.AdminSocket, nil)
-	if err != nil || found["@nodes"] == nil {
-		return nil, nil, err
+	if err != nil {
+		return Membership{}, err
 	}
+	m, err := found.membership()
+	if err != nil {
+		return Membership{}, fmt.Errorf("%s: %w", t, err)
+	}
+	return m, nil
+}
+
+func (r reports) membership() (Membership, error) {
 	var list struct{ Nodes []sup.NodeInfo }
-	if err := json.Unmarshal(found.file("@nodes"), &list); err != nil {
-		return nil, nil, fmt.Errorf("%s: read the output of supnode nodes list: %w", t, err)
+	if r["@nodes"] != nil {
+		if err := json.Unmarshal(r.file("@nodes"), &list); err != nil {
+			return Membership{}, fmt.Errorf("read the output of supnode nodes list: %w", err)
+		}
 	}
 	var cluster struct{ Revoked []sup.Revoked }
-	if err := json.Unmarshal(found.file("@cluster"), &cluster); err != nil {
-		return nil, nil, fmt.Errorf("%s: read the output of supnode cluster show: %w", t, err)
+	if r["@cluster"] != nil {
+		if err := json.Unmarshal(r.file("@cluster"), &cluster); err != nil {
+			return Membership{}, fmt.Errorf("read the output of supnode cluster show: %w", err)
+		}
 	}
-	return list.Nodes, cluster.Revoked, nil
+	return Membership{Nodes: list.Nodes, Revoked: cluster.Revoked, KnowsRevocations: r["@cluster"] != nil}, nil
 }
 
 // reports holds lines of output by their first word.

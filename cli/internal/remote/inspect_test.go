@@ -4,8 +4,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
+
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 func TestLoginUsers(t *testing.T) {
@@ -33,7 +36,7 @@ func TestRefusedUserIsNotAnUnreachableHost(t *testing.T) {
 	}
 }
 
-func TestHostReportsNodesOnlyWithTheRevocations(t *testing.T) {
+func TestHostThatLosesTheLeaderReportsWhatItHasRead(t *testing.T) {
 	for _, program := range []string{"timeout", "base64"} {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Skipf("%s is not installed", program)
@@ -44,9 +47,15 @@ func TestHostReportsNodesOnlyWithTheRevocations(t *testing.T) {
 		t.Fatal(err)
 	}
 	functions, _, _ := strings.Cut(string(script), "\nreport arch ") // the rest needs root
-	for failing, wantReports := range map[string]bool{"nothing": true, "nodes": false, "cluster": false} {
+	nodes := []sup.NodeInfo{{Name: "n1"}}
+	for failing, want := range map[string]Membership{
+		"nothing": {Nodes: nodes, KnowsRevocations: true},
+		"nodes":   {},
+		"cluster": {Nodes: nodes},
+	} {
 		dir := t.TempDir()
-		if err := os.WriteFile(filepath.Join(dir, "supnode"), []byte(`echo {}; [ "$1" != `+failing+" ]"), 0o600); err != nil {
+		supnode := `echo '{"nodes": [{"name": "n1"}]}'; [ "$1" != ` + failing + " ]"
+		if err := os.WriteFile(filepath.Join(dir, "supnode"), []byte(supnode), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		cmd := exec.Command("sh", "-c", functions+"\nbin='sh supnode'; members socket", "host.sh", "n1")
@@ -55,10 +64,9 @@ func TestHostReportsNodesOnlyWithTheRevocations(t *testing.T) {
 		if err != nil {
 			t.Fatalf("members failed: %v\n%s", err, out)
 		}
-		for _, report := range []string{"@nodes", "@cluster"} {
-			if got := strings.Contains(string(out), report); got != wantReports {
-				t.Errorf("if %s fails, the output has %s: %t, want %t", failing, report, got, wantReports)
-			}
+		got, err := parseReports(strings.Split(string(out), "\n")).membership()
+		if err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("if %s fails, the host reports %+v and the error %v, want %+v", failing, got, err, want)
 		}
 	}
 }
