@@ -9,7 +9,11 @@
 //     safe to repeat.
 //   - [Node.Leave] and [Node.Close] end the node.
 //
-// For example:
+// This starts a single node, which needs no network:
+//
+//	n, err := node.StartLocal(ctx, "data", poolWorker)
+//
+// This starts a member of a cluster, and uses it:
 //
 //	behaviors := actor.NewRegistry()
 //	behaviors.Register(poolWorker)                       // before the node starts
@@ -17,6 +21,7 @@
 //		Name: "n1", DataDir: "/var/lib/myprog", Servers: servers, // the same list on every node
 //		RPC: node.RPCConfig{Listen: "10.0.0.1:7101", TLS: &tls}, Behaviors: behaviors,
 //	})
+//	err = n.WaitReady(ctx, len(servers))
 //	pool, err := supervisor.Ensure(ctx, n, supervisor.Options{Name: "pool", Children: children})
 //	stop := n.OnLifecycleEvent(func(e supervisor.Event) { … })
 //	err = n.Leave(ctx)                                   // moves its children; Close kills them
