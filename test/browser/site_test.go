@@ -86,9 +86,10 @@ func TestSiteBuildRefusesBadLinks(t *testing.T) {
 			return os.WriteFile(filepath.Join(root, "docs", name), []byte(text), 0o644)
 		}
 		expect.NoError(t, errors.Join(
-			os.Mkdir(filepath.Join(root, "docs"), 0o755),
+			os.MkdirAll(filepath.Join(root, "docs", "internals"), 0o755),
 			write("../main.go", "package main"),
-			write("README.md", "# Manual\n\n## Guides\n\n[Page](./page.md)\n"),
+			write("README.md", "# Manual\n\n## Guides\n\n[Page](./page.md)\n\n[Protocol](./internals/protocol.md)\n"),
+			write("internals/protocol.md", "# Protocol\n"), // book.toml excludes it from the search
 			write("unlisted.md", "# Unlisted\n"),
 			write("page.md", "# Page\n\n"+c.text+"\n"),
 		))
