@@ -48,8 +48,10 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	fmt.Println("seed", *seed)
-	if machine.Timing {
-		machine.Parallel = 1 // several clusters saturate two cores and lose their short leases
+	// Several clusters saturate two cores. They would lose short leases, and under gVisor their children would tick
+	// too seldom to count as running.
+	if machine.Timing || machine.UnderGVisor() {
+		machine.Parallel = 1
 	}
 	status := machine.Run(m)
 	programs.Remove()

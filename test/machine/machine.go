@@ -39,8 +39,8 @@ func setParallel() {
 	given := false
 	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })
 	if !given {
-		if load, _ := os.ReadFile("/proc/loadavg"); isGVisor(string(load)) {
-			Parallel = 2
+		if UnderGVisor() {
+			Parallel = min(Parallel, 2)
 		}
 		_ = flag.Set("test.parallel", strconv.Itoa(Parallel))
 	}
@@ -68,6 +68,12 @@ func RunAlone(m *testing.M) (code int) {
 	}
 	defer removePrograms()
 	return m.Run()
+}
+
+// UnderGVisor reports whether the kernel is gVisor.
+func UnderGVisor() bool {
+	load, _ := os.ReadFile("/proc/loadavg")
+	return isGVisor(string(load))
 }
 
 // isGVisor recognizes gVisor by the text of /proc/loadavg, in which it reports no processes at all. Its forks
