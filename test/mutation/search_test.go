@@ -14,8 +14,11 @@ var searchedFaults = []fault{
 	{"leadership_waits_for_its_tasks", "node/internal/consensus/election/manager.go",
 		"	m.peers.Port.SetTerm(0)\n", "	wg.Wait()\n	m.peers.Port.SetTerm(0)\n",
 		"node/TestAgentsLeaveLeaderWhoseDiskHangsDuringJoin"},
+	// The timer that repeats the check of the history also ends the wait, so this removes both.
 	{"follow_misses_removal", "node/api_events.go",
-		" || n.currentServer() != s {", " {",
+		" || n.currentServer() != s { // a removal or a stall may have preceded After\n" +
+			"			continue\n		}\n		var checkAgain <-chan time.Time\n		if a.LastEvent < since {",
+		" {\n			continue\n		}\n		var checkAgain <-chan time.Time\n		if false {",
 		"TestFollowContinuesOnRemovedServer"},
 	{"sent_call_frees_its_key", "node/courier/pending_call.go",
 		"if id <= l.sent {", "if id < l.sent {",
