@@ -198,8 +198,17 @@ func TestFollowContinuesOnRemovedServer(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(c.ctx, 5*c.ttl)
 		defer cancel()
-		if err := removed.running().Follow(ctx, stored, func(sup.Event) error { return io.EOF }); err != io.EOF {
-			c.fail("Follow delivered no event: %v", err)
+		n := removed.running()
+		const patience = historyCheckTimeout / 4 // the next check of the history would also end the wait
+		c.tasks.Go(func() {
+			for n.server() != nil && ctx.Err() == nil {
+				time.Sleep(time.Millisecond)
+			}
+			time.Sleep(patience)
+			cancel()
+		})
+		if err := n.Follow(ctx, stored, func(sup.Event) error { return io.EOF }); err != io.EOF {
+			c.fail("Follow returned %v, want an event within %s after the server became an agent", err, patience)
 		}
 	})
 }

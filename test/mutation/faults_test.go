@@ -36,6 +36,9 @@ var faults = []fault{
 	{"pause_ends_wait_for_casts", "actor/drain.go",
 		"transitSteps = 10", "transitSteps = 1",
 		"TestPauseDoesNotUseUpTheWaitForCastsInTransit"},
+	{"follow_notices_removal_late", "node/api_events.go",
+		" || n.currentServer() != s {", " {",
+		"TestFollowContinuesOnRemovedServer"},
 	// Grants and timeouts.
 	{"fast_expiry_omits_fencing", "node/leader/renewals.go",
 		"r.mutant)+v.downAfter)", "r.mutant)+v.template.TTL)",
