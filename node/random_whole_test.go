@@ -16,7 +16,10 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-var wholeSeeds = flag.Uint64("whole.seeds", 0, "the number of schedules of TestWholeSystem, in place of the tier's")
+var (
+	wholeSeeds    = flag.Uint64("whole.seeds", 0, "the number of schedules of TestWholeSystem, in place of the tier's")
+	wholeScenario = flag.String("whole.scenario", "", "make TestWholeSystem use only the seeds that choose this scenario")
+)
 
 // TestWholeSystem extends TestRandomFaults to everything that needs no process. Clients use the workloads through
 // all nodes while an operator changes the cluster. A seed chooses a scenario, and subsets of the operations and
@@ -33,8 +36,12 @@ func TestWholeSystem(t *testing.T) {
 		schedules = 2 * uint64(len(scenarios))
 	}
 	reached := map[outcome]int{}
+	first, step := machine.FirstSeed(), uint64(1)
+	if *wholeScenario != "" {
+		first, step = firstSeedOfScenario(t, *wholeScenario), uint64(len(scenarios))
+	}
 	for i := range schedules {
-		seed := machine.FirstSeed() + i
+		seed := first + i*step
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := newWhole(seed)
 			l := runVirtual(t, seed, "", w.tune, w.run)
@@ -52,10 +59,20 @@ func TestWholeSystem(t *testing.T) {
 	}
 	for _, o := range outcomes {
 		t.Logf("%d of %d schedules: %s", reached[o], schedules, o)
-		if reached[o] == 0 && schedules >= longSearch {
+		if reached[o] == 0 && schedules >= longSearch && *wholeScenario == "" {
 			t.Errorf("the search never reached %q", o)
 		}
 	}
+}
+
+func firstSeedOfScenario(t *testing.T, name string) uint64 {
+	for i := range uint64(len(scenarios)) {
+		if seed := machine.FirstSeed() + i; newWhole(seed).scenario.name == name {
+			return seed
+		}
+	}
+	t.Fatalf("-whole.scenario: there is no scenario %q", name)
+	return 0
 }
 
 // longSearch is the number of schedules that must reach every outcome.

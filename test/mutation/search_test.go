@@ -25,6 +25,10 @@ var searchedFaults = []fault{
 		"TestRule_S41_CallThatEndsInTheQueueIsNeverWritten"},
 }
 
+// searchedScenarios concentrates the search for a rare fault on one scenario. About 1 % of that scenario's
+// schedules show the fault, so a search of all scenarios would sometimes miss it.
+var searchedScenarios = map[string]string{"leadership_waits_for_its_tasks": "fault during a join"}
+
 func TestSearchFindsUndoneFixes(t *testing.T) {
 	if !*inject {
 		t.Skip("compiles a package for each fault; run it with -inject")
@@ -33,7 +37,7 @@ func TestSearchFindsUndoneFixes(t *testing.T) {
 	for _, f := range searchedFaults {
 		t.Run(f.name, func(t *testing.T) {
 			cmd := exec.CommandContext(t.Context(), "go", "test", "-tags", "integration", "-overlay", f.overlay(t), "-vet=off", "-timeout", "30m",
-				"-failfast", "-run", "^TestWholeSystem$", "./node", "-whole.seeds", "1000")
+				"-failfast", "-run", "^TestWholeSystem$", "./node", "-whole.seeds", "1000", "-whole.scenario", searchedScenarios[f.name])
 			cmd.Dir = root
 			out, _ := cmd.CombinedOutput()
 			if !violation.Match(out) {
