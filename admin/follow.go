@@ -176,6 +176,10 @@ func (a *api) stream(w http.ResponseWriter, r *http.Request) {
 		}
 		q.Wait = a.followers.heartbeat
 		ans, err = a.node.Read(ctx, q)
+		if err == nil && len(ans.Events) == 0 && ans.LastEvent < q.Since {
+			// The check in resume may not have reached a leader. It reports the error when the client reconnects.
+			err = node.OtherHistory(ctx, a.node, q.Since)
+		}
 	}
 	if ctx.Err() == nil {
 		a.log.Debug("event stream closed", "client", r.RemoteAddr, "after", q.Since, "error", err)

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -302,6 +303,51 @@ func TestForeignEventIDIsReported(t *testing.T) {
 		t.Errorf("it begins with %q", in.Text())
 	}
 	ids(t, in, 1, newest)
+}
+
+// lateLeader is a node that answers only stale reads until a leader is elected.
+type lateLeader struct {
+	*memory
+	elected atomic.Bool
+}
+
+func (l *lateLeader) Read(ctx context.Context, q node.Query) (node.Answer, error) {
+	if !q.Stale && !l.elected.Load() {
+		return node.Answer{}, &sup.Problem{Code: sup.CodeNoLeader}
+	}
+	return l.memory.Read(ctx, q)
+}
+
+// After a restore, clients reconnect before the cluster has a leader that could judge their IDs.
+func TestStreamOfForeignEventIDEndsOnceALeaderAnswers(t *testing.T) {
+	t.Parallel()
+	backend := &lateLeader{memory: newMemory(t)}
+	a, g, err := newAPI(backend, Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	a.followers.heartbeat = 20 * time.Millisecond
+	s := serve(t, g)
+	const foreign = "Last-Event-ID: 900"
+	_, in := lines(t, s, foreign)
+	for beats := 0; beats < 3; {
+		if !in.Scan() {
+			t.Fatalf("without a leader, the stream ended with the error %v, want heartbeats", in.Err())
+		}
+		if in.Text() == ": heartbeat" {
+			beats++
+		}
+	}
+
+	backend.elected.Store(true)
+	for in.Scan() {
+	}
+	if in.Err() != nil {
+		t.Fatalf("with a leader, the stream went on until %q, want it to end", in.Err())
+	}
+	if _, in = lines(t, s, foreign); !in.Scan() || in.Text() != "event: gap" {
+		t.Errorf("the next stream begins with %q, want a gap event", in.Text())
+	}
 }
 
 // An EventSource reconnects after a broken connection, but never after an error response.
