@@ -97,9 +97,23 @@ func exportApplies(g *scenario, rec *Supervisor) {
 	if rec.Status == sup.StatusStopped { // its names, ports and secrets are not reserved (saved-state.md, Returning children)
 		return
 	}
-	if _, p := g.s.Changes(&prepared); p != nil {
+	if _, p := g.s.Changes(&prepared); p != nil && !refusesRollbackOfSchedule(g, &prepared, p) {
 		g.Fatalf("the export is refused: %s\n%s", p.Detail, compact(m))
 	}
+}
+
+// refusesRollbackOfSchedule reports whether p says that the export would add or remove a schedule, and the
+// export does so only to undo a failed apply. The user must then terminate the child (live-change.md, Export and etags).
+func refusesRollbackOfSchedule(g *scenario, export *sup.Spec, p *sup.Problem) bool {
+	t, expanded := g.s.trees.Get(appName), g.s.expanded(export)
+	refusal := g.s.supervisors.Get(appName).checkScheduleChanges(expanded)
+	if refusal == nil || refusal.Detail != p.Detail || t.manifest() == nil {
+		return false
+	}
+	exported := specsByID(expanded)[p.Child]
+	return t.attempted(exported.ManifestID()) && slices.ContainsFunc(t.manifest().Children, func(c sup.ChildSpec) bool {
+		return c.ManifestID() == exported.ManifestID() && (c.Schedule == nil) == (exported.Schedule == nil)
+	})
 }
 
 // setsScale checks that every set can shrink and grow, and that this stops nothing else.

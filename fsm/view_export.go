@@ -64,14 +64,13 @@ func withoutSecondForms(m sup.Spec, last *sup.Spec) sup.Spec {
 
 // withRevisionSpecs returns the collapsed manifest last with the manual changes in m: its replica
 // counts, and the additions and removals of children that no apply has attempted to change.
-// A child that cannot return to its spec in last keeps the one in m.
 func withRevisionSpecs(m, last sup.Spec, attempted func(sup.ChildID) bool) sup.Spec {
 	current, declared := specsByID(&m), specsByID(&last)
 	var children []sup.ChildSpec
 	for _, c := range last.Children {
 		now := current[c.ID]
 		switch {
-		case attempted(c.ID) && !addsOrRemovesSchedule(now, &c):
+		case attempted(c.ID):
 			if now != nil && now.Count != nil && c.Count != nil {
 				c.Count = now.Count
 			}
@@ -86,10 +85,4 @@ func withRevisionSpecs(m, last sup.Spec, attempted func(sup.ChildID) bool) sup.S
 	added := slices.DeleteFunc(slices.Clone(m.Children), func(c sup.ChildSpec) bool { return declared[c.ID] != nil || attempted(c.ID) })
 	last.Children = append(children, added...)
 	return last
-}
-
-// addsOrRemovesSchedule reports whether an apply would refuse to change the collapsed spec from, which may be
-// nil, into to. Between a single child and a replica set, no child keeps its ID, so that is allowed.
-func addsOrRemovesSchedule(from, to *sup.ChildSpec) bool {
-	return from != nil && (from.Count == nil) == (to.Count == nil) && (from.Schedule == nil) != (to.Schedule == nil)
 }
