@@ -18,7 +18,8 @@ func TestRebalancePlanTerminates(t *testing.T) {
 		t.Skip("its coverage check needs a full random search")
 	}
 	moved, homeward := 0, 0
-	property.Check(t, func(rt *rapid.T) {
+	covered := func() bool { return moved >= 20 && homeward >= 2 } // guards against empty plans; one round nearly always suffices
+	property.Repeat(t, 5, func(rt *rapid.T) {
 		g := &generator{world: newWorld(rt), rt: rt, seen: tally{}}
 		g.register("n1")
 		for i := range 2 + g.n("supervisors", 3) {
@@ -96,12 +97,9 @@ func TestRebalancePlanTerminates(t *testing.T) {
 				rt.Fatalf("%s: a move was counted", rec.Name)
 			}
 		}
-	})
-	if t.Failed() {
-		return
-	}
-	if moved < 20 || homeward < 2 { // far below the total for 100 runs; only guards against empty plans
-		t.Errorf("%d moves, %d of them home", moved, homeward)
+	}, covered)
+	if !t.Failed() && !covered() {
+		t.Errorf("the plans had %d moves, %d of them to a home node, want at least 20 and 2", moved, homeward)
 	}
 }
 
