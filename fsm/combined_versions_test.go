@@ -139,8 +139,6 @@ func setsScale(g *scenario) {
 			// Another child has the ID of a new replica, and IDs are unique (S31).
 		case p.Code == sup.CodeInvalidSpec && slices.ContainsFunc(g.s.Replicas(set), cannotBeCopied):
 			// Replicas can have neither names (S43) nor volumes (volumes.md, Names).
-		case p.Code == sup.CodeInvalidSpec && slices.ContainsFunc(g.s.Replicas(set), containsIDConflict):
-			// A failed apply has left no valid spec to copy (live-change.md, Limits).
 		default:
 			g.Fatalf("cannot scale %s to %d: %s", set, n-1, p.Detail)
 		}
@@ -163,25 +161,6 @@ func cannotBeCopied(c *Child) bool {
 		}
 	}
 	return false
-}
-
-func containsIDConflict(c *Child) bool { return hasReplicaIDConflict(c.Spec.Supervisor) }
-
-// hasReplicaIDConflict reports whether, at any depth of the expanded manifest m, which may be nil, a single child has the ID
-// of a lower replica of a sibling set.
-func hasReplicaIDConflict(m *sup.Spec) bool {
-	if m == nil {
-		return false
-	}
-	specs := specsByID(m)
-	return slices.ContainsFunc(m.Children, func(c sup.ChildSpec) bool {
-		for n := 1; c.ReplicaOf != "" && n < replicaNumber(&c); n++ {
-			if other := specs[replicaID(c.ReplicaOf, n)]; other != nil && other.ReplicaOf == "" {
-				return true
-			}
-		}
-		return hasReplicaIDConflict(c.Supervisor)
-	})
 }
 
 // growthMayConflict reports whether another replica could need a port or an ID that is taken.

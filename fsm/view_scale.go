@@ -104,7 +104,7 @@ func (c *Scale) Resize(current sup.Spec, last *sup.Spec) (sup.Spec, *sup.Problem
 	alone := *set
 	alone.After = nil
 	if alone.Supervisor != nil {
-		alone.Supervisor = new(withoutSecondForms(*alone.Supervisor, nil))
+		alone.Supervisor = new(withoutIDsOfReplicas(withoutSecondForms(*alone.Supervisor, nil)))
 	}
 	resized, wrong := sup.Spec{Children: []sup.ChildSpec{alone}}.WithoutVolumeDefaults().Prepared()
 	if wrong != nil {
@@ -119,6 +119,27 @@ func (c *Scale) Resize(current sup.Spec, last *sup.Spec) (sup.Spec, *sup.Problem
 	current = current.Clone()
 	c.replaceSet(nestedSpec(&current, c.Set.Supervisor), resized, &sup.Spec{Children: siblings.Children[i+1:]})
 	return current, nil
+}
+
+// withoutIDsOfReplicas returns the collapsed manifest m without the children that have the ID of a
+// replica of a sibling set, at any depth. A failed apply can leave both.
+func withoutIDsOfReplicas(m sup.Spec) sup.Spec {
+	replicas := map[sup.ChildID]bool{}
+	for _, c := range m.Children {
+		for n := 1; c.Count != nil && n <= *c.Count; n++ {
+			replicas[replicaID(c.ID, n)] = true
+		}
+	}
+	isReplica := func(id sup.ChildID) bool { return replicas[id] }
+	m.Children = slices.DeleteFunc(slices.Clone(m.Children), func(c sup.ChildSpec) bool { return isReplica(c.ID) })
+	for i := range m.Children {
+		c := &m.Children[i]
+		c.After = slices.DeleteFunc(slices.Clone(c.After), isReplica)
+		if c.Supervisor != nil {
+			c.Supervisor = new(withoutIDsOfReplicas(*c.Supervisor))
+		}
+	}
+	return m
 }
 
 // find returns the position of the set in the collapsed manifest of its supervisor, which may be nil.
