@@ -87,8 +87,9 @@ func lastReplicaServes(g *scenario, e Entry) func(Applied) {
 	})
 	// S52 covers neither manual stops and restarts of one child, nor the deadline of a node's shutdown
 	// (live-change.md, The last replica that serves).
-	requested, policies := keySet{}, g.policiesOf(serving)
+	requested, alone, policies := keySet{}, keySet{}, g.policiesOf(serving)
 	for _, c := range serving {
+		alone[c.Key] = len(g.s.Replicas(replicaSet(c))) == 1
 		restarts := func(q Queued) bool {
 			return q.RestartChild != nil && q.RestartChild.Key == c.Key || q.StopChild != nil && q.StopChild.Key == c.Key
 		}
@@ -130,7 +131,11 @@ func lastReplicaServes(g *scenario, e Entry) func(Applied) {
 				// A set that becomes per-node is scaled to zero, even if a cancelled apply has left members
 				// behind (live-change.md, The last replica that serves).
 				converted := x.Spec.PerNode && sv.scalesDown(c)
-				return x == c || removed || converted || x.passive() || leaving && (x.isDown() || g.s.lacksNode(x) || pending[x.Key])
+				// The set was a set of one at the stop if this entry then made x the heir of an unrelated child
+				// (live-change.md, The last replica that serves).
+				joined := alone[c.Key] && x.Spec.ReplicaOf == c.Spec.ReplicaOf && x.Swap != nil && x.Swap.Heir == x.Key.Child &&
+					x.Swap.Old.ReplicaOf != c.Spec.ReplicaOf
+				return x == c || removed || converted || joined || x.passive() || leaving && (x.isDown() || g.s.lacksNode(x) || pending[x.Key])
 			})
 			limit := max(c.Spec.Update.Parallel(len(set)), was.Spec.Update.Parallel(len(set)), policies[c.Key].Parallel(len(set)))
 			if c.Step != nil {
