@@ -121,6 +121,15 @@ func lastReplicaServes(g *scenario, e Entry) func(Applied) {
 			if slices.ContainsFunc(set, standsIn) || slices.ContainsFunc(set, func(x *Child) bool { return requested[x.Key] }) {
 				continue
 			}
+			// A set that shrinks needs only a remaining replica to serve (live-change.md, The last replica that serves).
+			// If this entry then began to replace that replica, its own stop is judged.
+			replacedNext := func(x *Child) bool {
+				return !sv.scalesDown(x) && x.inStep(StepActive) &&
+					slices.ContainsFunc(serving, func(before *Child) bool { return before.Key == x.Key && isPlannedStop(before, x) })
+			}
+			if sv.scalesDown(c) && slices.ContainsFunc(set, replacedNext) {
+				continue
+			}
 			// A node that shuts down waits for no sibling that is stopped or has no node, a set that shrinks
 			// counts only the replicas that remain, and passive siblings delay nothing
 			// (live-change.md, The last replica that serves).
