@@ -122,9 +122,9 @@ func lastReplicaServes(g *scenario, e Entry) func(Applied) {
 				continue
 			}
 			// A set that shrinks needs only a remaining replica to serve (live-change.md, The last replica that serves).
-			// If this entry then began to replace that replica, its own stop is judged.
+			// Not judged: the order of the two stops, if this entry also began to replace that replica.
 			replacedNext := func(x *Child) bool {
-				return !sv.scalesDown(x) && x.inStep(StepActive) &&
+				return !sv.scalesDown(x) && x.inStep(StepActive) && (x.Node == c.Node || !e.Unresponsive.has(x.Node)) &&
 					slices.ContainsFunc(serving, func(before *Child) bool { return before.Key == x.Key && isPlannedStop(before, x) })
 			}
 			if sv.scalesDown(c) && slices.ContainsFunc(set, replacedNext) {

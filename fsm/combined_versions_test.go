@@ -110,6 +110,11 @@ func refusesRollbackOfSchedule(g *scenario, export *sup.Spec, p *sup.Problem) bo
 	if refusal == nil || refusal.Detail != p.Detail || t.manifest() == nil {
 		return false
 	}
+	current, _ := g.s.Manifest(appName, 0)
+	current, _ = Uniform(current, t.manifest()).Collapsed()
+	if _, conflicts := current.WithoutVolumeDefaults().Prepared(); conflicts == nil { // nothing needed to be undone
+		return false
+	}
 	exported := specsByID(expanded)[p.Child]
 	return t.attempted(exported.ManifestID()) && slices.ContainsFunc(t.manifest().Children, func(c sup.ChildSpec) bool {
 		return c.ManifestID() == exported.ManifestID() && (c.Schedule == nil) == (exported.Schedule == nil)

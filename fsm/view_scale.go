@@ -124,21 +124,28 @@ func (c *Scale) Resize(current sup.Spec, last *sup.Spec) (sup.Spec, *sup.Problem
 // withoutIDsOfReplicas returns the collapsed manifest m without the children that have the ID of a
 // replica of a sibling set, at any depth. A failed apply can leave both.
 func withoutIDsOfReplicas(m sup.Spec) sup.Spec {
-	replicas := map[sup.ChildID]bool{}
+	counts := map[sup.ChildID]int{}
 	for _, c := range m.Children {
-		for n := 1; c.Count != nil && n <= *c.Count; n++ {
-			replicas[replicaID(c.ID, n)] = true
+		if c.Count != nil {
+			counts[c.ID] = *c.Count
 		}
 	}
-	isReplica := func(id sup.ChildID) bool { return replicas[id] }
-	m.Children = slices.DeleteFunc(slices.Clone(m.Children), func(c sup.ChildSpec) bool { return isReplica(c.ID) })
-	for i := range m.Children {
-		c := &m.Children[i]
+	isReplica := func(id sup.ChildID) bool {
+		set, n := splitReplicaID(id)
+		return n > 0 && n <= counts[set]
+	}
+	children := make([]sup.ChildSpec, 0, len(m.Children))
+	for _, c := range m.Children {
+		if isReplica(c.ID) {
+			continue
+		}
 		c.After = slices.DeleteFunc(slices.Clone(c.After), isReplica)
 		if c.Supervisor != nil {
 			c.Supervisor = new(withoutIDsOfReplicas(*c.Supervisor))
 		}
+		children = append(children, c)
 	}
+	m.Children = children
 	return m
 }
 
