@@ -173,6 +173,7 @@ func (s *Sup) stopped(ch *Child, followed then) {
 	case followed == keep:
 		s.kept(ch)
 	case followed == change:
+		ch.halt = false // this stop also serves a group restart
 		s.installReplacement(ch)
 	case followed == restart: // a manual restart applies even to a temporary child
 		ch.halt = false
