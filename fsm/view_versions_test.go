@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	"github.com/supnode/supnode/format"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -166,6 +167,49 @@ func TestExportAndScaleAfterFailedApply(t *testing.T) {
 			p.want("children", len(p.versions("app")), fmt.Sprint(len(before)+1))
 			p.want("export", p.exported(), c.export)
 		})
+	}
+}
+
+func TestExportThatRestoresAScheduleAppliesOnceTheChildIsTerminated(t *testing.T) {
+	const (
+		before = `{"id": "api", "command": "/v0", "port": 80}, {"id": "db", "command": "/v0", "port": 81},
+			{"id": "job", "command": "/v0", "schedule": {"every": "1h"}}`
+		after = `{"id": "api", "command": "/v0", "port": 81}, {"id": "db", "command": "/v0", "port": 82}, {"id": "job", "command": "/v2"}`
+	)
+	p := deployed(t, before)
+	p.run("terminate app/job | finish | add app job | finish") // job now has no schedule
+	p.deploy(after, "")
+	p.run("ended app/api shutdown | leader | running app/api | leader | ended app/db shutdown | leader | initfailed app/db no | finish")
+	export, _ := p.s.Export(appName, 0) // api and db share a port, so it has the last revision's specs
+
+	p.ask(Command{ApplyManifest: &ApplyManifest{Spec: export}})
+	p.wantOutcome(sup.CodeConflict)
+	p.run("terminate app/job | finish")
+	p.ask(Command{ApplyManifest: &ApplyManifest{Spec: export}})
+	p.run("finish")
+	p.wantOutcome("")
+	p.want("children", p.versions("app"), "[v0 v0 v0:idle]")
+	p.wantMixed("false")
+}
+
+func TestScaleGivesAddedSubtreesOnlyTheSetOfAContestedID(t *testing.T) {
+	current := deployment(t, `{"id": "tier", "count": 1, "supervisor": {"children": [`+webPair+`]}}`, "v1")
+	// A failed apply has replaced the replica web.1 with a single child of that ID, and has not yet removed web.2.
+	current.Children[0].Supervisor.Children[0] = deployment(t, `{"id": "web.1", "command": "/$V"}`, "v2").Children[0]
+
+	resized, refusal := (&Scale{Set: key("app", "tier"), Count: 2}).Resize(current, nil)
+	if refusal != nil {
+		t.Fatalf("scaling tier to 2 was refused: %v", refusal)
+	}
+	var got []string
+	for _, tier := range resized.Children {
+		for _, c := range tier.Supervisor.Children {
+			got = append(got, fmt.Sprintf("%s/%s of %q", tier.ID, c.ID, c.ReplicaOf))
+		}
+	}
+	want := []string{`tier.1/web.1 of ""`, `tier.1/web.2 of "web"`, `tier.2/web.1 of "web"`, `tier.2/web.2 of "web"`}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("the children and their sets after scaling tier to 2 (-want +got):\n%s", diff)
 	}
 }
 
