@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/supnode/supnode/internal/alarm"
+	"github.com/supnode/supnode/internal/actors/alarm"
 )
 
 // AlarmChange sets or cancels an alarm, or sends a durable message, in [Context.CheckpointWith].

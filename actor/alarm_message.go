@@ -8,8 +8,8 @@ import (
 	"reflect"
 
 	"github.com/supnode/supnode/actor/internal/stored"
-	"github.com/supnode/supnode/actor/wire"
-	"github.com/supnode/supnode/internal/alarm"
+	"github.com/supnode/supnode/internal/actors/alarm"
+	"github.com/supnode/supnode/internal/actors/wire"
 )
 
 // pack encodes the message of an alarm so that a later program can read it.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
-	"github.com/supnode/supnode/internal/alarm"
+	"github.com/supnode/supnode/internal/actors/alarm"
 	"github.com/supnode/supnode/test/virtualtime"
 )
 

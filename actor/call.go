@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/supnode/supnode/internal/pause"
+	"github.com/supnode/supnode/internal/host/pause"
 )
 
 // call is a pending call. The goroutine that moves its state from queued or started to answered

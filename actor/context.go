@@ -5,8 +5,8 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/supnode/supnode/internal/pause"
-	"github.com/supnode/supnode/internal/reqctx"
+	"github.com/supnode/supnode/internal/api/reqctx"
+	"github.com/supnode/supnode/internal/host/pause"
 )
 
 // Context is passed to init and to every handler, and is valid for the life of the incarnation.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/supnode/supnode/internal/alarm"
+	"github.com/supnode/supnode/internal/actors/alarm"
 )
 
 // Delete removes this child of a simple_one_for_one supervisor, with its checkpoint, alarms and names.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/supnode/supnode/internal/alarm"
+	"github.com/supnode/supnode/internal/actors/alarm"
 	"github.com/supnode/supnode/supervisor"
 )
 

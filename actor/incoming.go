@@ -8,7 +8,7 @@ import (
 	"runtime/pprof"
 	"time"
 
-	"github.com/supnode/supnode/actor/wire"
+	"github.com/supnode/supnode/internal/actors/wire"
 )
 
 // Incoming is an encoded message from another node or the HTTP API.

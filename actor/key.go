@@ -3,7 +3,7 @@ package actor
 import (
 	"fmt"
 
-	"github.com/supnode/supnode/actor/ref"
+	"github.com/supnode/supnode/internal/actors/ref"
 )
 
 // Key identifies a child across its incarnations.

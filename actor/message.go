@@ -13,7 +13,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/supnode/supnode/actor/wire"
+	"github.com/supnode/supnode/internal/actors/wire"
 )
 
 // Message is a typed message as a plain behavior receives it. Value is the sender's Go value, or a

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/supnode/supnode/actor/wire"
+	"github.com/supnode/supnode/internal/actors/wire"
 )
 
 // sendsOnce reports whether a message must go through Options.SendOnce.

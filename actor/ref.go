@@ -5,8 +5,8 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/supnode/supnode/actor/ref"
-	"github.com/supnode/supnode/internal/reqctx"
+	"github.com/supnode/supnode/internal/actors/ref"
+	"github.com/supnode/supnode/internal/api/reqctx"
 )
 
 // Ref addresses a child on any node, across restarts and moves. A pinned ref addresses a single

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/supnode/supnode/internal/reqctx"
+	"github.com/supnode/supnode/internal/api/reqctx"
 	"github.com/supnode/supnode/supervisor"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/supnode/supnode/internal/alarm"
-	"github.com/supnode/supnode/internal/bubble"
+	"github.com/supnode/supnode/internal/actors/alarm"
+	"github.com/supnode/supnode/internal/testenv/bubble"
 	"github.com/supnode/supnode/supervisor"
 )
 

@@ -12,8 +12,8 @@ import (
 	"weak"
 
 	"github.com/supnode/supnode/actor/internal/keyed"
-	"github.com/supnode/supnode/internal/alarm"
-	"github.com/supnode/supnode/internal/pause"
+	"github.com/supnode/supnode/internal/actors/alarm"
+	"github.com/supnode/supnode/internal/host/pause"
 )
 
 // DefaultCallTimeout applies to calls whose context has no deadline.

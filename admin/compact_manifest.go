@@ -5,7 +5,7 @@ import (
 	"reflect"
 
 	"github.com/danielgtaylor/huma/v2"
-	"github.com/supnode/supnode/internal/warning"
+	"github.com/supnode/supnode/internal/manifest/warning"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/supnode/supnode/internal/dashboard"
+	"github.com/supnode/supnode/admin/internal/dashboard"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/supnode/supnode/internal/eventpath"
-	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/internal/api/eventpath"
+	"github.com/supnode/supnode/internal/host/inplace"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )

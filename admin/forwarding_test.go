@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/internal/testcluster"
+	"github.com/supnode/supnode/internal/testenv/testcluster"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/supnode/supnode/internal/auth"
+	"github.com/supnode/supnode/internal/api/auth"
 	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/internal/yamlfile"
+	"github.com/supnode/supnode/internal/manifest/yamlfile"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )

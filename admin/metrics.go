@@ -8,7 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
-	"github.com/supnode/supnode/internal/reload"
+	"github.com/supnode/supnode/internal/host/reload"
 )
 
 // metrics holds the HTTP request metrics.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/internal/selectorkind"
+	"github.com/supnode/supnode/internal/manifest/selectorkind"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/expect"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/internal/redact"
+	"github.com/supnode/supnode/internal/api/redact"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
-	"github.com/supnode/supnode/internal/selectorkind"
+	"github.com/supnode/supnode/internal/manifest/selectorkind"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )

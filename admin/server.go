@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/internal/host/inplace"
 	"github.com/supnode/supnode/rpc"
 )
 

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/internal/host/inplace"
 	"golang.org/x/sys/unix"
 )
 

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/supnode/supnode/internal/reload"
+	"github.com/supnode/supnode/internal/host/reload"
 )
 
 // keyPair is the server's reloadable certificate and key; nil means plain HTTP.

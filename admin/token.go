@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"sync/atomic"
 
-	"github.com/supnode/supnode/internal/auth"
+	"github.com/supnode/supnode/internal/api/auth"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"strings"
 
-	"github.com/supnode/supnode/internal/yamlfile"
+	"github.com/supnode/supnode/internal/manifest/yamlfile"
 )
 
 // typeError is a JSON value of the wrong type. huma keeps only an error's text, so the text starts

@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
-	"github.com/supnode/supnode/internal/yamlfile"
+	"github.com/supnode/supnode/internal/manifest/yamlfile"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

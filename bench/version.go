@@ -85,7 +85,7 @@ func (b *bench) build(ctx context.Context) (err error) {
 func buildReleasedActorNode(ctx context.Context, dir string) (string, error) {
 	source, program := filepath.Join(dir, releaseSource), filepath.Join(dir, "released-actornode")
 	err := errors.Join(os.Mkdir(source, 0o755), lastRelease.Extract(source))
-	for _, pkg := range []string{"bench", "node/internal/loadgen", "internal/reload"} { // the generator sets reload.Interval
+	for _, pkg := range []string{"bench", "node/internal/loadgen", "internal/host/reload"} { // the generator sets reload.Interval
 		harness := filepath.Join(source, pkg)
 		err = errors.Join(err, os.RemoveAll(harness), os.CopyFS(harness, os.DirFS(pkg)))
 	}

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/cli"
-	"github.com/supnode/supnode/internal/console"
+	"github.com/supnode/supnode/internal/stream/console"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/supnode/supnode/admin"
-	"github.com/supnode/supnode/cli/config"
+	"github.com/supnode/supnode/cli/internal/config"
 )
 
 func TestNewTokensGoIntoFile(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/cli/internal/session"
-	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/api/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 

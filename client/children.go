@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"github.com/supnode/supnode/internal/httpclient"
-	"github.com/supnode/supnode/internal/reqctx"
+	"github.com/supnode/supnode/internal/api/httpclient"
+	"github.com/supnode/supnode/internal/api/reqctx"
 	"github.com/supnode/supnode/supervisor"
 )
 

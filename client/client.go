@@ -46,11 +46,11 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
-	"github.com/supnode/supnode/internal/actorhost"
-	"github.com/supnode/supnode/internal/httpclient"
-	"github.com/supnode/supnode/internal/notice"
+	"github.com/supnode/supnode/internal/actors/actorhost"
+	"github.com/supnode/supnode/internal/api/httpclient"
+	"github.com/supnode/supnode/internal/api/notice"
+	"github.com/supnode/supnode/internal/api/reqctx"
 	"github.com/supnode/supnode/internal/poll"
-	"github.com/supnode/supnode/internal/reqctx"
 	"github.com/supnode/supnode/supervisor"
 )
 

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/api/httpclient"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/supervisor"
 )

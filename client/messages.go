@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
-	"github.com/supnode/supnode/actor/wire"
-	"github.com/supnode/supnode/internal/actorhost"
-	"github.com/supnode/supnode/internal/msgrelay"
+	"github.com/supnode/supnode/internal/actors/actorhost"
+	"github.com/supnode/supnode/internal/actors/msgrelay"
+	"github.com/supnode/supnode/internal/actors/wire"
 	"github.com/supnode/supnode/supervisor"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/supnode/supnode/internal/httpclient"
-	"github.com/supnode/supnode/internal/reqctx"
+	"github.com/supnode/supnode/internal/api/httpclient"
+	"github.com/supnode/supnode/internal/api/reqctx"
 	"github.com/supnode/supnode/supervisor"
 )
 

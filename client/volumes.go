@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/api/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/format"
 )
 
 // E1: the supported version of a server that has not joined is unknown, and the upgrade entry alone

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm/internal/ordered"
-	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/format"
+	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

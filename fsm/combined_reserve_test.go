@@ -2,7 +2,7 @@ package fsm
 
 import sup "github.com/supnode/supnode/supervisor"
 
-// reserve. The leader enforces it, so node/leader tests the placement.
+// reserve. The leader enforces it, so node/internal/leader tests the placement.
 var _ = addFeature(combinedFeature{
 	childOptions: []func(*scenario, *sup.ChildSpec){func(g *scenario, c *sup.ChildSpec) {
 		if c.Behavior == sup.ExecBehavior {

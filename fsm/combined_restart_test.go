@@ -1,7 +1,7 @@
 package fsm
 
 import (
-	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/format"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -3,7 +3,7 @@ package fsm
 import (
 	"slices"
 
-	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/format/feature"
 )
 
 // Before feature.Rollouts, a rolling update has no steps or turns and follows a cursor instead.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/supnode/supnode/format"
-	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/format"
+	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -38,7 +38,7 @@
 //
 // Replicas that run different releases must compute identical bytes. New fields therefore have a
 // since tag (package format), and any change to Apply, including the wording of a stored message,
-// is conditional on a feature of the state's version (package internal/feature). TestGoldenLogs
+// is conditional on a feature of the state's version (package internal/format/feature). TestGoldenLogs
 // replays logs written by earlier releases.
 //
 // # The slot guard
@@ -88,7 +88,7 @@
 // The agent on the child's node notices the exit and reports it, and the leader puts the report into
 // the log. Apply then calls these functions. Between requestPlacement and place, the leader chooses a
 // node, and after assignNode it orders that node's agent to start the child. The package comments of
-// node/leader and node/agent trace those steps.
+// node/internal/leader and node/internal/agent trace those steps.
 //
 //	report            otp_report.go   accepts the agent's report if the incarnation matches
 //	exited            otp_report.go   ends the incarnation

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm/internal/ordered"
-	"github.com/supnode/supnode/internal/fastcbor"
-	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/format/fastcbor"
+	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -6,8 +6,8 @@ import (
 	"hash/crc32"
 	"testing"
 
-	"github.com/supnode/supnode/format"
-	"github.com/supnode/supnode/internal/fastcbor"
+	"github.com/supnode/supnode/internal/format"
+	"github.com/supnode/supnode/internal/format/fastcbor"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

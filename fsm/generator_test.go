@@ -5,9 +5,9 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm/internal/ordered"
-	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/format"
+	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
 	"pgregory.net/rapid"
 )

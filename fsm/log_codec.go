@@ -10,9 +10,9 @@ import (
 	"github.com/fxamacker/cbor/v2"
 	"github.com/klauspost/compress/s2"
 
-	"github.com/supnode/supnode/format"
-	"github.com/supnode/supnode/internal/fastcbor"
-	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/format"
+	"github.com/supnode/supnode/internal/format/fastcbor"
+	"github.com/supnode/supnode/internal/format/feature"
 )
 
 // A log entry consists of a magic byte, the format version, a CRC-32C of the version and the body,

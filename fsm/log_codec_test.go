@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/format"
-	"github.com/supnode/supnode/internal/fastcbor"
+	"github.com/supnode/supnode/internal/format"
+	"github.com/supnode/supnode/internal/format/fastcbor"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

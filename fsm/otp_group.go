@@ -1,6 +1,6 @@
 package fsm
 
-import "github.com/supnode/supnode/internal/feature"
+import "github.com/supnode/supnode/internal/format/feature"
 
 // While a group stops, Op.Down is the Order of its first child, and Op.Cursor moves from its last child
 // down to that one. Op.Down is 0 if no group is stopping.

@@ -3,7 +3,7 @@ package fsm
 import (
 	"slices"
 
-	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/format/feature"
 )
 
 // maxBackupText bounds each text of a record, so that the records of MaxBindings volumes fit in a snapshot's header.

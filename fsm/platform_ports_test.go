@@ -3,7 +3,7 @@ package fsm
 import (
 	"testing"
 
-	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/format"
 )
 
 // The table of ports is computed again and again while children change.

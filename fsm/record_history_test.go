@@ -5,7 +5,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/supnode/supnode/internal/fastcbor"
+	"github.com/supnode/supnode/internal/format/fastcbor"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/supnode/supnode/internal/fastcbor"
-	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/format/fastcbor"
+	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/supnode/supnode/internal/calendar"
-	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/format/feature"
+	"github.com/supnode/supnode/internal/manifest/calendar"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -3,7 +3,7 @@ package fsm
 import (
 	"bytes"
 
-	"github.com/supnode/supnode/internal/fastcbor"
+	"github.com/supnode/supnode/internal/format/fastcbor"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -5,7 +5,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/format"
 )
 
 // unloadableStates are scripts after which release bfb5032 could not load its own snapshot.

@@ -17,7 +17,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/format/feature"
 	"github.com/supnode/supnode/test/machine"
 )
 
@@ -29,7 +29,7 @@ var hookSources = map[string]string{
 	"../internal/feature/hook.go": `package feature
 		var Hook = func(_ string, f Feature) Feature { return f }`,
 	"hook_test.go": `package fsm
-		import "github.com/supnode/supnode/internal/feature"
+		import "github.com/supnode/supnode/internal/format/feature"
 		func init() { gateHook = &feature.Hook }`,
 }
 

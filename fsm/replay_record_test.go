@@ -20,7 +20,7 @@ import (
 
 	"github.com/fxamacker/cbor/v2"
 
-	"github.com/supnode/supnode/internal/fastcbor"
+	"github.com/supnode/supnode/internal/format/fastcbor"
 )
 
 // A recording is a log together with what one version of the code has made of it.

@@ -42,7 +42,7 @@ func TestLastReleaseReplays(t *testing.T) {
 	}
 	if shortest != nil {
 		t.Fatalf("%d of %d logs replay differently than in release %s; make new behavior depend on a feature "+
-			"(internal/feature).\n%s", differing, len(logs), release.Commit, explainDifference(release.record(shortest)[0]))
+			"(internal/format/feature).\n%s", differing, len(logs), release.Commit, explainDifference(release.record(shortest)[0]))
 	}
 	t.Logf("%d logs with %d entries", len(logs), entries)
 }

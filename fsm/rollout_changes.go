@@ -3,8 +3,8 @@ package fsm
 import (
 	"cmp"
 
-	"github.com/supnode/supnode/format"
-	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/format"
+	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/format"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/machine"
 )

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

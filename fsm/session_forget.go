@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/supnode/supnode/fsm/internal/ordered"
-	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

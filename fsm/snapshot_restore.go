@@ -11,8 +11,8 @@ import (
 	"io"
 	"slices"
 
-	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm/internal/ordered"
+	"github.com/supnode/supnode/internal/format"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/format"
-	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/format"
+	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

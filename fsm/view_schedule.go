@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/supnode/supnode/internal/calendar"
+	"github.com/supnode/supnode/internal/manifest/calendar"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/format"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/actorhost"
-	"github.com/supnode/supnode/internal/alarm"
-	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/actors/actorhost"
+	"github.com/supnode/supnode/internal/actors/alarm"
+	"github.com/supnode/supnode/internal/format/feature"
 	"github.com/supnode/supnode/node/internal/request"
 	sup "github.com/supnode/supnode/supervisor"
 )

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/supnode/supnode/internal/console"
-	"github.com/supnode/supnode/node/childlog"
+	"github.com/supnode/supnode/internal/stream/console"
 	"github.com/supnode/supnode/node/internal/actors/delivery"
 	"github.com/supnode/supnode/node/internal/admission/preflight"
+	"github.com/supnode/supnode/node/internal/exec/childlog"
 	"github.com/supnode/supnode/node/internal/platform/ports"
 	sup "github.com/supnode/supnode/supervisor"
 )

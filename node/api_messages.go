@@ -11,10 +11,10 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/msgrelay"
-	"github.com/supnode/supnode/internal/pause"
+	"github.com/supnode/supnode/internal/actors/msgrelay"
+	"github.com/supnode/supnode/internal/host/pause"
 	"github.com/supnode/supnode/internal/poll"
-	"github.com/supnode/supnode/node/courier"
+	"github.com/supnode/supnode/node/internal/actors/courier"
 	"github.com/supnode/supnode/node/internal/actors/delivery"
 	"github.com/supnode/supnode/node/internal/request"
 	sup "github.com/supnode/supnode/supervisor"

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/argcheck"
-	"github.com/supnode/supnode/internal/reqctx"
-	"github.com/supnode/supnode/internal/warning"
+	"github.com/supnode/supnode/internal/actors/argcheck"
+	"github.com/supnode/supnode/internal/api/reqctx"
+	"github.com/supnode/supnode/internal/manifest/warning"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

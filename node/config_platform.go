@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/node/internal/guardian"
 	"github.com/supnode/supnode/node/internal/platform/certs"
 	"github.com/supnode/supnode/node/internal/platform/ports"
 	"github.com/supnode/supnode/node/internal/platform/proxy"

@@ -14,13 +14,13 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/bundle"
-	"github.com/supnode/supnode/internal/podman"
+	"github.com/supnode/supnode/internal/container/podman"
+	"github.com/supnode/supnode/internal/datadir/identity"
+	"github.com/supnode/supnode/internal/datadir/store"
 	"github.com/supnode/supnode/internal/textutil"
-	"github.com/supnode/supnode/node/agent/guardian"
-	"github.com/supnode/supnode/node/identity"
 	"github.com/supnode/supnode/node/internal/consensus/bootstrap"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
-	"github.com/supnode/supnode/node/store"
+	"github.com/supnode/supnode/node/internal/guardian"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -50,5 +50,5 @@
 //	start, recover     wiring, startup and shutdown; offline recovery
 //
 // A file uses only its own and lower layers, which test/architecture checks. The decisions of
-// supervision are made elsewhere, by the state machines in packages fsm, node/leader and node/agent.
+// supervision are made elsewhere, by the state machines in packages fsm, node/internal/leader and node/internal/agent.
 package node

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/actor"
-	"github.com/supnode/supnode/node/store"
+	"github.com/supnode/supnode/internal/datadir/store"
 )
 
 // StartLocalOnDisk starts a local node that calls beforeWrite whenever it appends to its log.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/supnode/supnode/internal/datadir/store"
 	"github.com/supnode/supnode/internal/health"
-	"github.com/supnode/supnode/node/store"
 )
 
 // These are the limits of the alerts SupnodeDiskStalled and SupnodeDiskCorruption too.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/supnode/supnode/internal/diskspace"
+	"github.com/supnode/supnode/internal/host/diskspace"
 	"github.com/supnode/supnode/internal/poll"
 )
 

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
-	"github.com/supnode/supnode/format"
-	"github.com/supnode/supnode/internal/actorhost"
-	"github.com/supnode/supnode/internal/diskspace"
+	"github.com/supnode/supnode/internal/actors/actorhost"
+	"github.com/supnode/supnode/internal/format"
 	"github.com/supnode/supnode/internal/health"
+	"github.com/supnode/supnode/internal/host/diskspace"
 	"github.com/supnode/supnode/node/internal/consensus/election"
 	"github.com/supnode/supnode/node/internal/service"
 )

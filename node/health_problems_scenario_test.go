@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/datadir/store"
+	"github.com/supnode/supnode/internal/format/feature"
 	"github.com/supnode/supnode/internal/health"
+	"github.com/supnode/supnode/node/internal/leader"
 	"github.com/supnode/supnode/node/internal/routing"
 	"github.com/supnode/supnode/node/internal/service"
-	"github.com/supnode/supnode/node/leader"
-	"github.com/supnode/supnode/node/store"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

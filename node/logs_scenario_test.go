@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/internal/exec"
+	"github.com/supnode/supnode/node/internal/guardian"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -8,7 +8,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/supnode/supnode/node"
-	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/node/internal/guardian"
 	"github.com/supnode/supnode/test/machine"
 )
 

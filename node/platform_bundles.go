@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 
 	"github.com/supnode/supnode/internal/bundle"
-	"github.com/supnode/supnode/internal/inplace"
-	"github.com/supnode/supnode/internal/podman"
-	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/internal/container/podman"
+	"github.com/supnode/supnode/internal/host/inplace"
+	"github.com/supnode/supnode/node/internal/guardian"
 	"github.com/supnode/supnode/node/internal/platform/bundles"
 	sup "github.com/supnode/supnode/supervisor"
 )

@@ -6,10 +6,10 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/feature"
-	"github.com/supnode/supnode/internal/warning"
+	"github.com/supnode/supnode/internal/format"
+	"github.com/supnode/supnode/internal/format/feature"
+	"github.com/supnode/supnode/internal/manifest/warning"
 	"github.com/supnode/supnode/node/internal/actors/locator"
 	"github.com/supnode/supnode/node/internal/admission"
 	"github.com/supnode/supnode/node/internal/peers"

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/alarm"
+	"github.com/supnode/supnode/internal/actors/alarm"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/node/leader"
+	"github.com/supnode/supnode/node/internal/leader"
 	"github.com/supnode/supnode/test/machine"
 	"github.com/supnode/supnode/test/virtual"
 )

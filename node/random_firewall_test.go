@@ -10,7 +10,7 @@ import (
 
 	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/node/internal/consensus/election"
-	"github.com/supnode/supnode/node/leader"
+	"github.com/supnode/supnode/node/internal/leader"
 	"github.com/supnode/supnode/test/machine"
 	"github.com/supnode/supnode/test/virtual"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/node/internal/consensus/election"
-	"github.com/supnode/supnode/node/leader"
+	"github.com/supnode/supnode/node/internal/leader"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/machine"
 	"github.com/supnode/supnode/test/virtual"

@@ -19,12 +19,12 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/bundle"
-	"github.com/supnode/supnode/node/identity"
+	"github.com/supnode/supnode/internal/datadir/identity"
+	"github.com/supnode/supnode/internal/datadir/store"
 	"github.com/supnode/supnode/node/internal/consensus/recovery"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
 	"github.com/supnode/supnode/node/internal/consensus/view"
 	"github.com/supnode/supnode/node/internal/peers"
-	"github.com/supnode/supnode/node/store"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )

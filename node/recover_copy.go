@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/node/identity"
+	"github.com/supnode/supnode/internal/datadir/identity"
 )
 
 // hasNoPeers replays the log of a stopped node, and reports whether it names no other server or agent.

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/api/reqctx"
+	"github.com/supnode/supnode/internal/format/feature"
 	"github.com/supnode/supnode/internal/poll"
-	"github.com/supnode/supnode/internal/reqctx"
-	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/internal/agent"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/rpc"

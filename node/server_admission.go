@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/format/feature"
 	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/node/internal/admission"
 	"github.com/supnode/supnode/node/internal/service"

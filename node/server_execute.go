@@ -9,9 +9,9 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/admission"
 	"github.com/supnode/supnode/node/internal/consensus/election"
+	"github.com/supnode/supnode/node/internal/leader"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/node/internal/service"
-	"github.com/supnode/supnode/node/leader"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/format"
 	"github.com/supnode/supnode/node/internal/consensus/membership"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/actor"
-	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/internal/datadir/identity"
+	"github.com/supnode/supnode/internal/host/inplace"
 	"github.com/supnode/supnode/node"
-	"github.com/supnode/supnode/node/identity"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"

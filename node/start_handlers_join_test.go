@@ -14,11 +14,11 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/supnode/supnode/node/identity"
+	"github.com/supnode/supnode/internal/datadir/identity"
+	"github.com/supnode/supnode/internal/datadir/store"
 	"github.com/supnode/supnode/node/internal/consensus/bootstrap"
 	"github.com/supnode/supnode/node/internal/consensus/membership"
 	"github.com/supnode/supnode/node/internal/peers"
-	"github.com/supnode/supnode/node/store"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"

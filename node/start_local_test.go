@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
-	"github.com/supnode/supnode/internal/diskspace"
+	"github.com/supnode/supnode/internal/host/diskspace"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/supervisor"

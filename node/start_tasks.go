@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/format/feature"
 	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/consensus/agreedtime"

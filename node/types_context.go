@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/supnode/supnode/internal/reqctx"
+	"github.com/supnode/supnode/internal/api/reqctx"
 	"github.com/supnode/supnode/node/internal/request"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/supnode/supnode/internal/textutil"
-	"github.com/supnode/supnode/node/leader"
+	"github.com/supnode/supnode/node/internal/leader"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )

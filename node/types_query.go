@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/feature"
-	"github.com/supnode/supnode/internal/redact"
-	"github.com/supnode/supnode/internal/warning"
+	"github.com/supnode/supnode/internal/api/redact"
+	"github.com/supnode/supnode/internal/format/feature"
+	"github.com/supnode/supnode/internal/manifest/warning"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -18,7 +18,7 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/supnode/supnode/internal/durable"
+	"github.com/supnode/supnode/internal/host/durable"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

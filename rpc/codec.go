@@ -3,7 +3,7 @@ package rpc
 import (
 	"github.com/fxamacker/cbor/v2"
 
-	"github.com/supnode/supnode/internal/fastcbor"
+	"github.com/supnode/supnode/internal/format/fastcbor"
 )
 
 // The wire format is strict, deterministic CBOR: unknown fields and duplicate keys are errors, and

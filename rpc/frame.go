@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/supnode/supnode/internal/fastcbor"
+	"github.com/supnode/supnode/internal/format/fastcbor"
 	"github.com/supnode/supnode/internal/poll"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/supnode/supnode/lease"
+	"github.com/supnode/supnode/internal/lease"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/virtualtime"

@@ -9,9 +9,9 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/lease"
+	"github.com/supnode/supnode/internal/format"
+	"github.com/supnode/supnode/internal/lease"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

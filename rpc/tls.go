@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/supnode/supnode/internal/reload"
+	"github.com/supnode/supnode/internal/host/reload"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

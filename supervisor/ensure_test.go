@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/internal/reqctx"
+	"github.com/supnode/supnode/internal/api/reqctx"
 	"github.com/supnode/supnode/supervisor"
 )
 

@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 
-	"github.com/supnode/supnode/actor/ref"
-	"github.com/supnode/supnode/internal/reqctx"
+	"github.com/supnode/supnode/internal/actors/ref"
+	"github.com/supnode/supnode/internal/api/reqctx"
 )
 
 // Ref addresses a child on any node. It is the same type as actor.Ref.

@@ -7,8 +7,8 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/supnode/supnode/internal/api/reqctx"
 	"github.com/supnode/supnode/internal/poll"
-	"github.com/supnode/supnode/internal/reqctx"
 )
 
 // Ensure returns a handle to the supervisor o.Name once it is running, starting it if necessary.

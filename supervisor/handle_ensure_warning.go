@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/supnode/supnode/internal/notice"
-	"github.com/supnode/supnode/internal/reqctx"
+	"github.com/supnode/supnode/internal/api/notice"
+	"github.com/supnode/supnode/internal/api/reqctx"
 )
 
 const (

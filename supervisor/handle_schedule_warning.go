@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/supnode/supnode/internal/notice"
+	"github.com/supnode/supnode/internal/api/notice"
 )
 
 // warnOfUnrunnableSchedules warns once for each scheduled behavior of o that cannot run. Unlike other children, it

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"testing"
 
-	"github.com/supnode/supnode/internal/notice"
+	"github.com/supnode/supnode/internal/api/notice"
 	"github.com/supnode/supnode/supervisor"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/supnode/supnode/internal/api/reqctx"
 	"github.com/supnode/supnode/internal/poll"
-	"github.com/supnode/supnode/internal/reqctx"
 )
 
 // Optional Cluster methods, which nodes and clients have.

@@ -3,7 +3,7 @@ package supervisor
 import (
 	"fmt"
 
-	"github.com/supnode/supnode/actor/ref"
+	"github.com/supnode/supnode/internal/actors/ref"
 )
 
 // NodeName names a cluster member; it matches [a-z0-9-]{1,63} and never changes.

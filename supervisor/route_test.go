@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/format"
 )
 
 func TestRouteValidation(t *testing.T) {

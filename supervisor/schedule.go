@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/supnode/supnode/internal/calendar"
+	"github.com/supnode/supnode/internal/manifest/calendar"
 )
 
 // Schedule runs a worker at set times instead of continuously. Exactly one of Cron, Every and At

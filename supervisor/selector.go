@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"github.com/supnode/supnode/internal/selectorkind"
+	"github.com/supnode/supnode/internal/manifest/selectorkind"
 )
 
 // SelectorKind names a way to choose a node (S29).

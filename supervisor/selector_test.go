@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/internal/selectorkind"
+	"github.com/supnode/supnode/internal/manifest/selectorkind"
 )
 
 // SelectorForms is an exported constant, so it cannot be derived from the list.

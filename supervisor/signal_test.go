@@ -3,7 +3,7 @@ package supervisor_test
 import (
 	"testing"
 
-	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/format"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/format"
 )
 
 func TestNamedVolumesAreValidated(t *testing.T) {

@@ -5,10 +5,10 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/supnode/supnode/internal/httpclient"
-	"github.com/supnode/supnode/internal/selfconn"
-	"github.com/supnode/supnode/internal/testcluster"
-	"github.com/supnode/supnode/internal/virtualtime"
+	"github.com/supnode/supnode/internal/api/httpclient"
+	"github.com/supnode/supnode/internal/testenv/selfconn"
+	"github.com/supnode/supnode/internal/testenv/testcluster"
+	"github.com/supnode/supnode/internal/testenv/virtualtime"
 )
 
 // VirtualTime runs f in a bubble of [testing/synctest]. Its clock begins on 1 January 2000, and jumps to the next

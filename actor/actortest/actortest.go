@@ -25,8 +25,8 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/actor/internal/stored"
-	"github.com/supnode/supnode/internal/actorhost"
-	"github.com/supnode/supnode/internal/alarm"
+	"github.com/supnode/supnode/internal/actors/actorhost"
+	"github.com/supnode/supnode/internal/actors/alarm"
 )
 
 // The identity of the actor under test.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
-	"github.com/supnode/supnode/internal/actorhost"
-	"github.com/supnode/supnode/internal/alarm"
+	"github.com/supnode/supnode/internal/actors/actorhost"
+	"github.com/supnode/supnode/internal/actors/alarm"
 )
 
 // Alarms returns the times of the actor's committed alarms, by name.

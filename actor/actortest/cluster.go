@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
-	"github.com/supnode/supnode/internal/actorhost"
+	"github.com/supnode/supnode/internal/actors/actorhost"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/supervisor"
 )

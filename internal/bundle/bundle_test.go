@@ -16,7 +16,7 @@ import (
 	"testing/iotest"
 	"time"
 
-	"github.com/supnode/supnode/internal/diskspace"
+	"github.com/supnode/supnode/internal/host/diskspace"
 )
 
 func must[T any](v T, err error) T {

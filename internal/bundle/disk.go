@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/supnode/supnode/internal/diskspace"
+	"github.com/supnode/supnode/internal/host/diskspace"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/supnode/supnode/internal/durable"
+	"github.com/supnode/supnode/internal/host/durable"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

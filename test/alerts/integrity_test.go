@@ -12,10 +12,10 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/datadir/store"
+	"github.com/supnode/supnode/internal/format"
 	"github.com/supnode/supnode/node"
-	"github.com/supnode/supnode/node/store"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
 	"github.com/supnode/supnode/test/expect"

@@ -76,7 +76,7 @@ func TestCommandGroupsAreIndependent(t *testing.T) {
 func TestInternalDoesNotImportItsUsers(t *testing.T) {
 	all, _ := sources(t)
 	for _, s := range all {
-		onlyForTests := s.test || s.pkg == "internal/testcluster"
+		onlyForTests := s.test || s.pkg == "internal/testenv/testcluster"
 		if onlyForTests || !inTree(s.pkg, "internal") {
 			continue
 		}

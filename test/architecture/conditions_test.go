@@ -29,7 +29,7 @@ func countOperands(e ast.Expr) int {
 func TestStateMachinesHaveNoLongConditions(t *testing.T) {
 	all, fset := sources(t)
 	for _, s := range all {
-		if s.test || !slices.Contains([]string{"fsm", "node/leader", "node/agent", "node/agent/guardian"}, s.pkg) {
+		if s.test || !slices.Contains([]string{"fsm", "node/internal/leader", "node/internal/agent", "node/internal/guardian"}, s.pkg) {
 			continue
 		}
 		ast.Inspect(s.file, func(n ast.Node) bool {

@@ -43,7 +43,7 @@ func exports(t *testing.T) importer.Lookup {
 func TestCoreRangesOverNoMap(t *testing.T) {
 	fset := token.NewFileSet()
 	imp := importer.ForCompiler(fset, "gc", exports(t))
-	for _, dir := range []string{"supervisor", "fsm", "fsm/internal/nametable", "fsm/internal/ordered", "node/leader", "node/agent", "node/voters"} {
+	for _, dir := range []string{"supervisor", "fsm", "fsm/internal/nametable", "fsm/internal/ordered", "node/internal/leader", "node/internal/agent", "node/internal/consensus/voters"} {
 		var files []*ast.File
 		path := filepath.Join("..", "..", filepath.FromSlash(dir))
 		names, err := os.ReadDir(path)

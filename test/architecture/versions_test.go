@@ -19,7 +19,7 @@ func TestVersionsAreComparedByFeature(t *testing.T) {
 		}
 		for n := range ast.Preorder(s.file) {
 			if e, ok := n.(*ast.BinaryExpr); ok && comparison.MatchString(types.ExprString(e)) {
-				t.Errorf("%s compares a version; name the behavior in internal/feature", fset.Position(e.Pos()))
+				t.Errorf("%s compares a version; name the behavior in internal/format/feature", fset.Position(e.Pos()))
 			}
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/supnode/supnode/actor"
-	"github.com/supnode/supnode/internal/testcluster"
+	"github.com/supnode/supnode/internal/testenv/testcluster"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/cli"
-	"github.com/supnode/supnode/internal/yamlfile"
+	"github.com/supnode/supnode/internal/manifest/yamlfile"
 	"github.com/supnode/supnode/supervisor"
 	"go.yaml.in/yaml/v4"
 )

@@ -22,7 +22,7 @@ var afterTutorial = []string{"ci.md", "remove.md"}
 // identifies each by a part of its text, and gives the test that runs it or the reason that none can.
 var otherExamples = map[string]map[string]string{
 	"README.md": {
-		"go run ./cmd/supnode dev": "the tests of cli/dev run the first command, and CI the others",
+		"go run ./cmd/supnode dev": "the tests of cli/internal/dev run the first command, and CI the others",
 		"data_dir: n1":             "TestReadmeServers",
 		"for i in 2 3":             "TestReadmeServers",
 		"curl -sS":                 "TestReadmeServers",

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/node/store"
+	"github.com/supnode/supnode/internal/datadir/store"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/bench/actors"
-	"github.com/supnode/supnode/internal/testcluster"
+	"github.com/supnode/supnode/internal/testenv/testcluster"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/machine"

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/format"
 	"github.com/supnode/supnode/test/expect"
 )
 

@@ -28,10 +28,10 @@ var undoneFixes = []struct {
 	hold    time.Duration
 	symptom string
 }{
-	{fault{"deploy_cuts_slow_requests", "node/agent/guardian/task_drain.go",
+	{fault{"deploy_cuts_slow_requests", "node/internal/guardian/task_drain.go",
 		"return max(d.requestsBy, d.connsBy)", "return d.connsBy",
 		"planned"}, "deploy,rollback", 0, "502"},
-	{fault{"probe_lacks_host_of_route", "node/agent/guardian/task_route.go",
+	{fault{"probe_lacks_host_of_route", "node/internal/guardian/task_route.go",
 		`"Host": r.Host, `, "",
 		"planned"}, "deploy", 0, "400"},
 	{fault{"deploy_restarts_database", "node/internal/platform/images/recorded.go",
@@ -43,7 +43,7 @@ var undoneFixes = []struct {
 	{fault{"older_disk_is_accepted", "node/internal/platform/volumes/use.go",
 		"&u.version, &u.at)", "&u.version)",
 		"current"}, "old-disk", 0, "rows, but had"},
-	{fault{"firewall_reload_cuts_containers_off", "internal/podman/firewall.go",
+	{fault{"firewall_reload_cuts_containers_off", "internal/container/podman/firewall.go",
 		"if len(lost) > 0 && !futile {", "if false {",
 		"recovery"}, "firewall-reload,dead-registry", 0, "a request to"},
 }

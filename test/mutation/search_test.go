@@ -20,7 +20,7 @@ var searchedFaults = []fault{
 			"			continue\n		}\n		var checkAgain <-chan time.Time\n		if a.LastEvent < since {",
 		" {\n			continue\n		}\n		var checkAgain <-chan time.Time\n		if false {",
 		"TestFollowContinuesOnRemovedServer"},
-	{"sent_call_frees_its_key", "node/courier/pending_call.go",
+	{"sent_call_frees_its_key", "node/internal/actors/courier/pending_call.go",
 		"if id <= l.sent {", "if id < l.sent {",
 		"TestRule_S41_CallThatEndsInTheQueueIsNeverWritten"},
 }

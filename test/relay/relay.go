@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/supnode/supnode/internal/faultproxy"
+	"github.com/supnode/supnode/internal/testenv/faultproxy"
 )
 
 // Relay is a proxy in front of an address.

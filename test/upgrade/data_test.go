@@ -22,7 +22,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/format"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/harness"

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/internal/host/inplace"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/harness"

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/internal/host/inplace"
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"

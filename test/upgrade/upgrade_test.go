@@ -14,7 +14,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/format"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/harness"

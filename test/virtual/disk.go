@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/supnode/supnode/node/store"
+	"github.com/supnode/supnode/internal/datadir/store"
 )
 
 // Disk is a Raft log database in memory. As in bbolt, writes are atomic and take turns, and reads do not

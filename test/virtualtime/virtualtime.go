@@ -5,7 +5,7 @@ package virtualtime
 import (
 	"testing"
 
-	"github.com/supnode/supnode/internal/virtualtime"
+	"github.com/supnode/supnode/internal/testenv/virtualtime"
 )
 
 // Test is like synctest.Test, but does not crash the race detector.

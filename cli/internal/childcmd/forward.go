@@ -23,13 +23,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/supnode/supnode/admin"
-	"github.com/supnode/supnode/cli/eventline"
+	"github.com/supnode/supnode/cli/internal/eventline"
 	"github.com/supnode/supnode/cli/internal/lookup"
 	"github.com/supnode/supnode/cli/internal/session"
-	"github.com/supnode/supnode/internal/httpclient"
-	"github.com/supnode/supnode/internal/mux"
+	"github.com/supnode/supnode/internal/api/httpclient"
 	"github.com/supnode/supnode/internal/poll"
-	"github.com/supnode/supnode/internal/tunnel"
+	"github.com/supnode/supnode/internal/stream/mux"
+	"github.com/supnode/supnode/internal/stream/tunnel"
 	"github.com/supnode/supnode/rpc"
 	"github.com/supnode/supnode/supervisor"
 )

@@ -12,8 +12,8 @@ import (
 
 	"github.com/supnode/supnode/cli/internal/session"
 	api "github.com/supnode/supnode/client"
-	"github.com/supnode/supnode/internal/httpclient"
-	"github.com/supnode/supnode/internal/reqctx"
+	"github.com/supnode/supnode/internal/api/httpclient"
+	"github.com/supnode/supnode/internal/api/reqctx"
 	"github.com/supnode/supnode/supervisor"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/supnode/supnode/cli/internal/session"
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/httpclient"
-	"github.com/supnode/supnode/node/identity"
+	"github.com/supnode/supnode/internal/api/httpclient"
+	"github.com/supnode/supnode/internal/datadir/identity"
 	"github.com/supnode/supnode/supervisor"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/session"
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/api/httpclient"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/supervisor"
 )

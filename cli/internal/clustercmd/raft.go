@@ -13,10 +13,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/supnode/supnode/cli/internal/session"
-	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/api/httpclient"
+	"github.com/supnode/supnode/internal/datadir/identity"
+	"github.com/supnode/supnode/internal/datadir/store"
 	"github.com/supnode/supnode/node"
-	"github.com/supnode/supnode/node/identity"
-	"github.com/supnode/supnode/node/store"
 	"github.com/supnode/supnode/supervisor"
 )
 

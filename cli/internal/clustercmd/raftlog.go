@@ -8,7 +8,7 @@ import (
 	"unicode"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/node/store"
+	"github.com/supnode/supnode/internal/datadir/store"
 )
 
 // logLine is a readable summary of a Raft entry.

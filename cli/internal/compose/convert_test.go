@@ -17,8 +17,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/supnode/supnode/cli/internal/compose/keys"
-	"github.com/supnode/supnode/internal/envfile"
-	"github.com/supnode/supnode/internal/yamlfile"
+	"github.com/supnode/supnode/internal/manifest/envfile"
+	"github.com/supnode/supnode/internal/manifest/yamlfile"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/machine"
 )

@@ -16,7 +16,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/compose/localdir"
 	"github.com/supnode/supnode/cli/internal/compose/vars"
 	"github.com/supnode/supnode/internal/bundle"
-	"github.com/supnode/supnode/internal/envfile"
+	"github.com/supnode/supnode/internal/manifest/envfile"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

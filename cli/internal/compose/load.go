@@ -23,8 +23,8 @@ import (
 	"github.com/supnode/supnode/cli/internal/compose/localdir"
 	"github.com/supnode/supnode/cli/internal/compose/vars"
 	"github.com/supnode/supnode/cli/internal/compose/yamltree"
+	"github.com/supnode/supnode/internal/manifest/yamlfile"
 	"github.com/supnode/supnode/internal/textutil"
-	"github.com/supnode/supnode/internal/yamlfile"
 )
 
 // File is a Compose file that the user has named.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/supnode/supnode/cli/internal/compose/cause"
 	"github.com/supnode/supnode/cli/internal/compose/keys"
-	"github.com/supnode/supnode/internal/yamlfile"
+	"github.com/supnode/supnode/internal/manifest/yamlfile"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

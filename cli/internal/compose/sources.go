@@ -11,8 +11,8 @@ import (
 
 	"github.com/supnode/supnode/cli/internal/compose/vars"
 	"github.com/supnode/supnode/cli/internal/compose/yamltree"
+	"github.com/supnode/supnode/internal/manifest/yamlfile"
 	"github.com/supnode/supnode/internal/textutil"
-	"github.com/supnode/supnode/internal/yamlfile"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -15,9 +15,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/supnode/supnode/internal/durable"
-	"github.com/supnode/supnode/internal/httpclient"
-	"github.com/supnode/supnode/internal/yamlfile"
+	"github.com/supnode/supnode/internal/api/httpclient"
+	"github.com/supnode/supnode/internal/host/durable"
+	"github.com/supnode/supnode/internal/manifest/yamlfile"
 )
 
 const (

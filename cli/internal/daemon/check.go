@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/admin"
-	"github.com/supnode/supnode/cli/config"
-	"github.com/supnode/supnode/internal/loopback"
-	"github.com/supnode/supnode/internal/reload"
+	"github.com/supnode/supnode/cli/internal/config"
+	"github.com/supnode/supnode/internal/host/loopback"
+	"github.com/supnode/supnode/internal/host/reload"
 	"github.com/supnode/supnode/rpc"
 )
 

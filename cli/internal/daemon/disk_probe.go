@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/supnode/supnode/internal/datadir/identity"
+	"github.com/supnode/supnode/internal/datadir/store"
 	"github.com/supnode/supnode/node"
-	"github.com/supnode/supnode/node/identity"
-	"github.com/supnode/supnode/node/store"
 )
 
 const (

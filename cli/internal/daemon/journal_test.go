@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/supnode/supnode/cli/config"
+	"github.com/supnode/supnode/cli/internal/config"
 )
 
 func TestOnlyJournalGetsPriorities(t *testing.T) {

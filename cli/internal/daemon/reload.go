@@ -10,9 +10,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/supnode/supnode/admin"
-	"github.com/supnode/supnode/cli/config"
+	"github.com/supnode/supnode/cli/internal/config"
 	"github.com/supnode/supnode/internal/health"
-	"github.com/supnode/supnode/internal/reload"
+	"github.com/supnode/supnode/internal/host/reload"
 )
 
 // hangupGrace is how long the terminal may outlast a SIGHUP: an exiting shell signals its jobs

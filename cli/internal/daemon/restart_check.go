@@ -20,12 +20,12 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/admin"
-	"github.com/supnode/supnode/cli/config"
-	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/cli/internal/config"
 	"github.com/supnode/supnode/internal/bundle"
-	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/internal/format"
+	"github.com/supnode/supnode/internal/host/crash"
+	"github.com/supnode/supnode/internal/host/inplace"
 	"github.com/supnode/supnode/node"
-	"github.com/supnode/supnode/node/crash"
 	"golang.org/x/sys/unix"
 )
 

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/supnode/supnode/cli/config"
-	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/cli/internal/config"
+	"github.com/supnode/supnode/internal/format"
 	"github.com/supnode/supnode/test/await"
 )
 

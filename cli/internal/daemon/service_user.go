@@ -11,9 +11,9 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/supnode/supnode/cli/config"
-	"github.com/supnode/supnode/internal/durable"
-	"github.com/supnode/supnode/internal/fileperm"
+	"github.com/supnode/supnode/cli/internal/config"
+	"github.com/supnode/supnode/internal/host/durable"
+	"github.com/supnode/supnode/internal/host/fileperm"
 )
 
 // Directories of the packaged install.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/supnode/supnode/cli/internal/session"
 	api "github.com/supnode/supnode/client"
-	"github.com/supnode/supnode/internal/envfile"
+	"github.com/supnode/supnode/internal/manifest/envfile"
 	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/supervisor"
 )

@@ -13,11 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/supnode/supnode/cli/eventline"
 	"github.com/supnode/supnode/cli/internal/describe"
+	"github.com/supnode/supnode/cli/internal/eventline"
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/durable"
+	"github.com/supnode/supnode/internal/host/durable"
 	"github.com/supnode/supnode/supervisor"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/internal/bundle"
-	"github.com/supnode/supnode/internal/yamlfile"
+	"github.com/supnode/supnode/internal/manifest/yamlfile"
 )
 
 // project is the Compose project behind a manifest, with what an apply has learned about it so far.

@@ -18,7 +18,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/cli/internal/upload"
 	api "github.com/supnode/supnode/client"
-	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/api/httpclient"
 	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/supervisor"
 )

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/supnode/supnode/admin"
-	"github.com/supnode/supnode/internal/warning"
-	"github.com/supnode/supnode/internal/yamlfile"
+	"github.com/supnode/supnode/internal/manifest/warning"
+	"github.com/supnode/supnode/internal/manifest/yamlfile"
 	"github.com/supnode/supnode/supervisor"
 )
 

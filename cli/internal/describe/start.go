@@ -1,7 +1,7 @@
 package describe
 
 import (
-	"github.com/supnode/supnode/cli/eventline"
+	"github.com/supnode/supnode/cli/internal/eventline"
 	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/supervisor"
 )

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/supnode/supnode/cli/config"
+	"github.com/supnode/supnode/cli/internal/config"
 	"github.com/supnode/supnode/cli/internal/daemon"
 	"github.com/supnode/supnode/cli/internal/session"
 )

@@ -13,12 +13,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/supnode/supnode/cli/dev"
 	"github.com/supnode/supnode/cli/internal/contexts"
 	"github.com/supnode/supnode/cli/internal/deploycmd"
+	"github.com/supnode/supnode/cli/internal/dev"
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/cli/internal/shell"
-	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/api/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 

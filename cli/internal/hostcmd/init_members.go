@@ -10,13 +10,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/supnode/supnode/cli/eventline"
 	"github.com/supnode/supnode/cli/internal/contexts"
+	"github.com/supnode/supnode/cli/internal/eventline"
 	"github.com/supnode/supnode/cli/internal/provision"
 	"github.com/supnode/supnode/cli/internal/session"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/api/httpclient"
 	"github.com/supnode/supnode/internal/health"
-	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/internal/poll"
 	sup "github.com/supnode/supnode/supervisor"
 )

@@ -12,10 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/supnode/supnode/admin"
-	"github.com/supnode/supnode/cli/config"
+	"github.com/supnode/supnode/cli/internal/config"
 	"github.com/supnode/supnode/cli/internal/daemon"
 	"github.com/supnode/supnode/cli/internal/session"
-	"github.com/supnode/supnode/internal/durable"
+	"github.com/supnode/supnode/internal/host/durable"
 )
 
 // tokenPrefix makes leaked tokens recognizable.

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/supnode/supnode/internal/certfile"
-	"github.com/supnode/supnode/internal/durable"
+	"github.com/supnode/supnode/cli/internal/provision/certfile"
+	"github.com/supnode/supnode/internal/host/durable"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )

@@ -20,10 +20,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/supnode/supnode/cli/internal/provision/certfile"
 	"github.com/supnode/supnode/internal/bundle"
-	"github.com/supnode/supnode/internal/certfile"
-	"github.com/supnode/supnode/internal/durable"
-	"github.com/supnode/supnode/internal/yamlfile"
+	"github.com/supnode/supnode/internal/host/durable"
+	"github.com/supnode/supnode/internal/manifest/yamlfile"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/cli/config"
+	"github.com/supnode/supnode/cli/internal/config"
 	"github.com/supnode/supnode/rpc"
 )
 

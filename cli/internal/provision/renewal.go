@@ -12,8 +12,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/supnode/supnode/internal/certfile"
-	"github.com/supnode/supnode/internal/durable"
+	"github.com/supnode/supnode/cli/internal/provision/certfile"
+	"github.com/supnode/supnode/internal/host/durable"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )

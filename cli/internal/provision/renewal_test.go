@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/supnode/supnode/internal/certfile"
+	"github.com/supnode/supnode/cli/internal/provision/certfile"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/expect"

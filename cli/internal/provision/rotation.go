@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/supnode/supnode/internal/certfile"
+	"github.com/supnode/supnode/cli/internal/provision/certfile"
 	"github.com/supnode/supnode/rpc"
 )
 

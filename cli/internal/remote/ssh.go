@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/supnode/supnode/cli/eventline"
+	"github.com/supnode/supnode/cli/internal/eventline"
 )
 
 //go:embed host.sh files

@@ -9,9 +9,9 @@ import (
 
 	"github.com/supnode/supnode/cli/internal/session"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/api/httpclient"
+	"github.com/supnode/supnode/internal/api/reqctx"
 	"github.com/supnode/supnode/internal/health"
-	"github.com/supnode/supnode/internal/httpclient"
-	"github.com/supnode/supnode/internal/reqctx"
 	"github.com/supnode/supnode/supervisor"
 )
 

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/supnode/supnode/cli/eventline"
+	"github.com/supnode/supnode/cli/internal/eventline"
 	"github.com/supnode/supnode/cli/internal/session"
-	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/api/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 

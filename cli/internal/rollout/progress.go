@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/supnode/supnode/cli/eventline"
 	"github.com/supnode/supnode/cli/internal/describe"
+	"github.com/supnode/supnode/cli/internal/eventline"
 	"github.com/supnode/supnode/cli/internal/lookup"
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/internal/poll"

@@ -13,10 +13,10 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/supnode/supnode/cli/eventline"
+	"github.com/supnode/supnode/cli/internal/eventline"
 	"github.com/supnode/supnode/cli/internal/lookup"
 	"github.com/supnode/supnode/cli/internal/session"
-	"github.com/supnode/supnode/internal/console"
+	"github.com/supnode/supnode/internal/stream/console"
 	"github.com/supnode/supnode/supervisor"
 )
 

@@ -10,10 +10,10 @@ import (
 	"os"
 	"sync"
 
-	"github.com/supnode/supnode/cli/eventline"
+	"github.com/supnode/supnode/cli/internal/eventline"
 	"github.com/supnode/supnode/cli/internal/session"
-	"github.com/supnode/supnode/internal/console"
-	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/format/feature"
+	"github.com/supnode/supnode/internal/stream/console"
 	"github.com/supnode/supnode/supervisor"
 )
 

@@ -18,8 +18,8 @@ import (
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/cli/internal/upload"
 	api "github.com/supnode/supnode/client"
-	"github.com/supnode/supnode/internal/feature"
-	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/api/httpclient"
+	"github.com/supnode/supnode/internal/format/feature"
 	"github.com/supnode/supnode/supervisor"
 )
 

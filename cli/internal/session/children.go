@@ -9,8 +9,8 @@ import (
 
 	"github.com/supnode/supnode/cli/internal/describe"
 	api "github.com/supnode/supnode/client"
-	"github.com/supnode/supnode/internal/console"
-	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/api/httpclient"
+	"github.com/supnode/supnode/internal/stream/console"
 	"github.com/supnode/supnode/supervisor"
 )
 

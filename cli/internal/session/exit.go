@@ -7,8 +7,8 @@ import (
 	"regexp"
 	"syscall"
 
-	"github.com/supnode/supnode/internal/httpclient"
-	"github.com/supnode/supnode/internal/yamlfile"
+	"github.com/supnode/supnode/internal/api/httpclient"
+	"github.com/supnode/supnode/internal/manifest/yamlfile"
 	"github.com/supnode/supnode/supervisor"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/supnode/supnode/internal/reload"
+	"github.com/supnode/supnode/internal/host/reload"
 )
 
 // IsExpired reports whether a request failed because a certificate has expired or is not valid yet.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"github.com/supnode/supnode/cli/eventline"
-	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/cli/internal/eventline"
+	"github.com/supnode/supnode/internal/api/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 

@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/supnode/supnode/cli/eventline"
-	"github.com/supnode/supnode/internal/httpclient"
-	"github.com/supnode/supnode/internal/yamlfile"
+	"github.com/supnode/supnode/cli/internal/eventline"
+	"github.com/supnode/supnode/internal/api/httpclient"
+	"github.com/supnode/supnode/internal/manifest/yamlfile"
 	"github.com/supnode/supnode/supervisor"
 )
 

@@ -11,12 +11,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/supnode/supnode/cli/eventline"
+	"github.com/supnode/supnode/cli/internal/eventline"
 	api "github.com/supnode/supnode/client"
-	"github.com/supnode/supnode/internal/httpclient"
-	"github.com/supnode/supnode/internal/mux"
+	"github.com/supnode/supnode/internal/api/httpclient"
+	"github.com/supnode/supnode/internal/api/reqctx"
 	"github.com/supnode/supnode/internal/poll"
-	"github.com/supnode/supnode/internal/reqctx"
+	"github.com/supnode/supnode/internal/stream/mux"
 	"github.com/supnode/supnode/supervisor"
 )
 

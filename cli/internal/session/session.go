@@ -19,7 +19,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/contexts"
 	"github.com/supnode/supnode/cli/internal/provision"
 	api "github.com/supnode/supnode/client"
-	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/api/httpclient"
 	"github.com/supnode/supnode/internal/secret"
 )
 

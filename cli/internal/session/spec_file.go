@@ -7,8 +7,8 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/supnode/supnode/internal/httpclient"
-	"github.com/supnode/supnode/internal/yamlfile"
+	"github.com/supnode/supnode/internal/api/httpclient"
+	"github.com/supnode/supnode/internal/manifest/yamlfile"
 	"github.com/supnode/supnode/supervisor"
 )
 

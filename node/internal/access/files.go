@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/auth"
-	"github.com/supnode/supnode/internal/reload"
+	"github.com/supnode/supnode/internal/api/auth"
+	"github.com/supnode/supnode/internal/host/reload"
 	"github.com/supnode/supnode/node/internal/service"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/auth"
+	"github.com/supnode/supnode/internal/api/auth"
 	"github.com/supnode/supnode/node/internal/consensus/view"
 	sup "github.com/supnode/supnode/supervisor"
 )

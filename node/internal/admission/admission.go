@@ -10,8 +10,8 @@ import (
 	"context"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/podman"
-	"github.com/supnode/supnode/internal/warning"
+	"github.com/supnode/supnode/internal/container/podman"
+	"github.com/supnode/supnode/internal/manifest/warning"
 	"github.com/supnode/supnode/node/internal/admission/preflight"
 	sup "github.com/supnode/supnode/supervisor"
 )

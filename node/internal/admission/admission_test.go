@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/podman"
-	"github.com/supnode/supnode/internal/warning"
+	"github.com/supnode/supnode/internal/container/podman"
+	"github.com/supnode/supnode/internal/format"
+	"github.com/supnode/supnode/internal/manifest/warning"
 	"github.com/supnode/supnode/node/internal/admission/preflight"
 	sup "github.com/supnode/supnode/supervisor"
 )

@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/podman"
-	"github.com/supnode/supnode/internal/warning"
+	"github.com/supnode/supnode/internal/container/podman"
+	"github.com/supnode/supnode/internal/manifest/warning"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

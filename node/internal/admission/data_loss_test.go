@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/warning"
+	"github.com/supnode/supnode/internal/format"
+	"github.com/supnode/supnode/internal/manifest/warning"
 	"github.com/supnode/supnode/node/internal/platform/images"
 	sup "github.com/supnode/supnode/supervisor"
 )

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/warning"
+	"github.com/supnode/supnode/internal/manifest/warning"
 	"github.com/supnode/supnode/node/internal/platform/certs"
 	sup "github.com/supnode/supnode/supervisor"
 )

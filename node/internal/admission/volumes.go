@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/warning"
+	"github.com/supnode/supnode/internal/manifest/warning"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/selfconn"
+	"github.com/supnode/supnode/internal/host/clock"
+	"github.com/supnode/supnode/internal/testenv/selfconn"
 	"github.com/supnode/supnode/node"
-	"github.com/supnode/supnode/node/clock"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
 	"github.com/supnode/supnode/test/await"

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/format"
 	"github.com/supnode/supnode/internal/secret"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/node/internal/consensus/view"

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/supnode/supnode/internal/datadir/identity"
 	"github.com/supnode/supnode/node"
-	"github.com/supnode/supnode/node/identity"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"

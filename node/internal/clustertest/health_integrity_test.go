@@ -17,8 +17,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/datadir/store"
 	"github.com/supnode/supnode/node"
-	"github.com/supnode/supnode/node/store"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
 	"github.com/supnode/supnode/test/await"

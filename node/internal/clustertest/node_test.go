@@ -17,10 +17,10 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/reload"
-	"github.com/supnode/supnode/internal/testcluster"
+	"github.com/supnode/supnode/internal/host/reload"
+	"github.com/supnode/supnode/internal/testenv/testcluster"
 	"github.com/supnode/supnode/node"
-	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/node/internal/guardian"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/diskspace"
+	"github.com/supnode/supnode/internal/host/diskspace"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/node/store"
+	"github.com/supnode/supnode/internal/datadir/store"
 	"github.com/supnode/supnode/supnodetest"
 	"github.com/supnode/supnode/test/expect"
 )

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/internal/poll"
-	"github.com/supnode/supnode/node/agent/guardian"
-	"github.com/supnode/supnode/node/childlog"
+	"github.com/supnode/supnode/node/internal/exec/childlog"
+	"github.com/supnode/supnode/node/internal/guardian"
 	"github.com/supnode/supnode/node/internal/peers"
 	sup "github.com/supnode/supnode/supervisor"
 )

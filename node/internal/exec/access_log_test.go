@@ -10,8 +10,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/supnode/supnode/node/agent/guardian"
-	"github.com/supnode/supnode/node/childlog"
+	"github.com/supnode/supnode/node/internal/exec/childlog"
+	"github.com/supnode/supnode/node/internal/guardian"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/machine"
 )

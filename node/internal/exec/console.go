@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/supnode/supnode/internal/console"
-	"github.com/supnode/supnode/internal/tunnel"
+	"github.com/supnode/supnode/internal/stream/console"
+	"github.com/supnode/supnode/internal/stream/tunnel"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/node/internal/service"

@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/node/internal/guardian"
 	"github.com/supnode/supnode/node/internal/peers"
 	sup "github.com/supnode/supnode/supervisor"
 )

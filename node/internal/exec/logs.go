@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/node/agent/guardian"
-	"github.com/supnode/supnode/node/childlog"
+	"github.com/supnode/supnode/node/internal/exec/childlog"
+	"github.com/supnode/supnode/node/internal/guardian"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/request"
 	sup "github.com/supnode/supnode/supervisor"

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/node/childlog"
+	"github.com/supnode/supnode/node/internal/exec/childlog"
 )
 
 func TestLogOfAnEarlierNodeHasAWarning(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/node/internal/guardian"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/virtualtime"
 )

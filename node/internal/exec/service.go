@@ -11,9 +11,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/inplace"
-	"github.com/supnode/supnode/node/agent/guardian"
-	"github.com/supnode/supnode/node/childlog"
+	"github.com/supnode/supnode/internal/host/inplace"
+	"github.com/supnode/supnode/node/internal/exec/childlog"
+	"github.com/supnode/supnode/node/internal/guardian"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/node/internal/guardian"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/rpc"

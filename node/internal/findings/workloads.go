@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/alarm"
+	"github.com/supnode/supnode/internal/actors/alarm"
 	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"

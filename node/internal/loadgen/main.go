@@ -20,8 +20,8 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/host/reload"
 	"github.com/supnode/supnode/internal/poll"
-	"github.com/supnode/supnode/internal/reload"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/rpc"
 )

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/internal/agent"
 )
 
 // lagInterval is the period of the timer whose lateness shows whether the generator keeps up.

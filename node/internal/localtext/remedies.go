@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/supnode/supnode/node/store"
+	"github.com/supnode/supnode/internal/datadir/store"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

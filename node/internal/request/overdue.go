@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/mux"
-	"github.com/supnode/supnode/internal/podman"
+	"github.com/supnode/supnode/internal/container/podman"
+	"github.com/supnode/supnode/internal/stream/mux"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/supnode/supnode/internal/reqctx"
+	"github.com/supnode/supnode/internal/api/reqctx"
 )
 
 // DefaultLeaderTimeout is how long a request waits for a leader unless its context says otherwise.

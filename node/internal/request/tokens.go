@@ -8,7 +8,7 @@ import (
 	"unicode"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/auth"
+	"github.com/supnode/supnode/internal/api/auth"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/auth"
+	"github.com/supnode/supnode/internal/api/auth"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -21,12 +21,12 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/consensus/view"
+	"github.com/supnode/supnode/node/internal/consensus/voters"
 	"github.com/supnode/supnode/node/internal/lifetime"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/node/internal/routing"
 	"github.com/supnode/supnode/node/internal/throttle"
-	"github.com/supnode/supnode/node/voters"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/supnode/supnode/internal/console"
+	"github.com/supnode/supnode/internal/stream/console"
 )
 
 func TestConsolesFollowTheClientsTerminal(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/internal/diskspace"
-	"github.com/supnode/supnode/internal/hostmem"
+	"github.com/supnode/supnode/internal/host/diskspace"
+	"github.com/supnode/supnode/internal/host/hostmem"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/machine"

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/supnode/supnode/internal/privatenet"
+	"github.com/supnode/supnode/internal/container/privatenet"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/machine"

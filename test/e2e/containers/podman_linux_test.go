@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/supnode/supnode/internal/podman"
+	"github.com/supnode/supnode/internal/container/podman"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/harness"
 )

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/format"
 	"github.com/supnode/supnode/test/harness"
 )
 

@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/supnode/supnode/internal/faultproxy"
+	"github.com/supnode/supnode/internal/testenv/faultproxy"
 	"github.com/supnode/supnode/test/jepsen-lite/proc"
 	"github.com/supnode/supnode/test/machine"
 )

@@ -14,7 +14,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/supnode/supnode/internal/faultproxy"
+	"github.com/supnode/supnode/internal/testenv/faultproxy"
 	"github.com/supnode/supnode/test/await"
 )
 

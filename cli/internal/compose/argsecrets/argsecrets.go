@@ -14,7 +14,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/template"
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"github.com/supnode/supnode/internal/envfile"
+	"github.com/supnode/supnode/internal/manifest/envfile"
 	"github.com/supnode/supnode/internal/secret"
 )
 

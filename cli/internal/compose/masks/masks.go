@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/supnode/supnode/cli/internal/compose"
-	"github.com/supnode/supnode/internal/envfile"
+	"github.com/supnode/supnode/internal/manifest/envfile"
 	"github.com/supnode/supnode/internal/secret"
 )
 

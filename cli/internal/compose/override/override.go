@@ -17,8 +17,8 @@ import (
 	"github.com/supnode/supnode/cli/internal/compose"
 	"github.com/supnode/supnode/cli/internal/compose/cause"
 	"github.com/supnode/supnode/cli/internal/shell"
+	"github.com/supnode/supnode/internal/manifest/yamlfile"
 	"github.com/supnode/supnode/internal/secret"
-	"github.com/supnode/supnode/internal/yamlfile"
 )
 
 // maxRounds bounds the conversions of one proposal.

@@ -14,8 +14,8 @@ import (
 	"github.com/compose-spec/compose-go/v2/template"
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/supnode/supnode/internal/manifest/yamlfile"
 	"github.com/supnode/supnode/internal/textutil"
-	"github.com/supnode/supnode/internal/yamlfile"
 )
 
 // Bare matches an escaped dollar sign, or a variable without a default.

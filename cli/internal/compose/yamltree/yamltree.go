@@ -8,8 +8,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/supnode/supnode/cli/eventline"
-	"github.com/supnode/supnode/internal/yamlfile"
+	"github.com/supnode/supnode/cli/internal/eventline"
+	"github.com/supnode/supnode/internal/manifest/yamlfile"
 )
 
 // Entry is a value in a file. Key is nil for a document and for an element of a list.

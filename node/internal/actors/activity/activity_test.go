@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/supnode/supnode/actor"
-	"github.com/supnode/supnode/internal/actorhost"
+	"github.com/supnode/supnode/internal/actors/actorhost"
 	"github.com/supnode/supnode/test/virtualtime"
 )
 

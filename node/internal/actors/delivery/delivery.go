@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
-	"github.com/supnode/supnode/actor/wire"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/actors/wire"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/rpc"

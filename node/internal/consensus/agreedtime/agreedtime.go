@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/supnode/supnode/internal/calendar"
-	"github.com/supnode/supnode/node/clock"
-	"github.com/supnode/supnode/node/leader"
+	"github.com/supnode/supnode/internal/host/clock"
+	"github.com/supnode/supnode/internal/manifest/calendar"
+	"github.com/supnode/supnode/node/internal/leader"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/supnode/supnode/node/clock"
-	"github.com/supnode/supnode/node/leader"
+	"github.com/supnode/supnode/internal/host/clock"
+	"github.com/supnode/supnode/node/internal/leader"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/virtualtime"
 )

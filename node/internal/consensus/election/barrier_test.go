@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/node/clock"
+	"github.com/supnode/supnode/internal/host/clock"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/rpc"

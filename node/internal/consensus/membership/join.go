@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/internal/health"
-	"github.com/supnode/supnode/node/voters"
+	"github.com/supnode/supnode/node/internal/consensus/voters"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )

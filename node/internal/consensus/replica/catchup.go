@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/supnode/supnode/node/store"
+	"github.com/supnode/supnode/internal/datadir/store"
 )
 
 // This file works around three faults of hashicorp/raft v1.8.0 that keep a follower from catching up:

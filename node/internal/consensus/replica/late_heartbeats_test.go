@@ -10,8 +10,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/format"
 	"github.com/supnode/supnode/node/internal/clustersize"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/virtualtime"

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/node/leader"
+	"github.com/supnode/supnode/node/internal/leader"
 )
 
 // maxProposed bounds the proposal queue, including leftovers from a previous term.

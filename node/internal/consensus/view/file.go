@@ -15,8 +15,8 @@ import (
 	"github.com/fxamacker/cbor/v2"
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/supnode/supnode/internal/durable"
 	"github.com/supnode/supnode/internal/health"
+	"github.com/supnode/supnode/internal/host/durable"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/rpc"
 )

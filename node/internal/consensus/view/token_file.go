@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/durable"
-	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/format/feature"
+	"github.com/supnode/supnode/internal/host/durable"
 )
 
 // TokenFile is the file in which earlier releases keep the stored tokens. It is complete while the cluster

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/format"
 	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/secret"
 	"github.com/supnode/supnode/node/internal/platform/volumes"

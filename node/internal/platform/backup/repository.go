@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/envfile"
+	"github.com/supnode/supnode/internal/manifest/envfile"
 	"github.com/supnode/supnode/internal/secret"
 	sup "github.com/supnode/supnode/supervisor"
 )

@@ -18,7 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/supnode/supnode/internal/diskspace"
+	"github.com/supnode/supnode/internal/host/diskspace"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/platform/volumes"
 )

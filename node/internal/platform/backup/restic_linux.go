@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"syscall"
 
-	"github.com/supnode/supnode/internal/hostmem"
+	"github.com/supnode/supnode/internal/host/hostmem"
 )
 
 // start starts restic, which is interrupted when the calling thread ends, as it does with the node. The kernel

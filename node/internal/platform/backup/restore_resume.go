@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/format/feature"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/platform/volumes"
 	sup "github.com/supnode/supnode/supervisor"

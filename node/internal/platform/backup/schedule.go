@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/format/feature"
 	"github.com/supnode/supnode/internal/secret"
 	"github.com/supnode/supnode/node/internal/platform/volumes"
 	sup "github.com/supnode/supnode/supervisor"

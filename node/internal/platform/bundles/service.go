@@ -20,12 +20,12 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/bundle"
-	"github.com/supnode/supnode/internal/diskspace"
 	"github.com/supnode/supnode/internal/health"
-	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/internal/host/diskspace"
+	"github.com/supnode/supnode/internal/host/inplace"
+	"github.com/supnode/supnode/node/internal/consensus/voters"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/service"
-	"github.com/supnode/supnode/node/voters"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/supnode/supnode/internal/mux"
+	"github.com/supnode/supnode/internal/stream/mux"
 	"github.com/supnode/supnode/node/internal/platform/certs"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"

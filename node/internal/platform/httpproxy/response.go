@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/supnode/supnode/internal/mux"
+	"github.com/supnode/supnode/internal/stream/mux"
 )
 
 // response is the body that a replica sends.

@@ -13,8 +13,8 @@ import (
 
 	proxyproto "github.com/pires/go-proxyproto"
 
-	"github.com/supnode/supnode/internal/mux"
 	"github.com/supnode/supnode/internal/poll"
+	"github.com/supnode/supnode/internal/stream/mux"
 )
 
 const (

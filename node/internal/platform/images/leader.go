@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/podman"
+	"github.com/supnode/supnode/internal/container/podman"
 	"github.com/supnode/supnode/node/internal/admission/preflight"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/service"

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/supnode/supnode/internal/mux"
-	"github.com/supnode/supnode/internal/tunnel"
-	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/internal/stream/mux"
+	"github.com/supnode/supnode/internal/stream/tunnel"
+	"github.com/supnode/supnode/node/internal/guardian"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/platform/proxy"
 	"github.com/supnode/supnode/rpc"

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/internal/host/inplace"
 	"github.com/supnode/supnode/node/internal/platform/proxy"
 	sup "github.com/supnode/supnode/supervisor"
 )

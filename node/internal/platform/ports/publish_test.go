@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/mux"
+	"github.com/supnode/supnode/internal/stream/mux"
 	"github.com/supnode/supnode/node/internal/consensus/view"
 	"github.com/supnode/supnode/node/internal/lifetime"
 	"github.com/supnode/supnode/node/internal/peers"

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"sync/atomic"
 
-	"github.com/supnode/supnode/internal/mux"
+	"github.com/supnode/supnode/internal/stream/mux"
 )
 
 const (

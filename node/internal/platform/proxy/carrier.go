@@ -11,8 +11,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/supnode/supnode/internal/mux"
-	"github.com/supnode/supnode/internal/privatenet"
+	"github.com/supnode/supnode/internal/container/privatenet"
+	"github.com/supnode/supnode/internal/stream/mux"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

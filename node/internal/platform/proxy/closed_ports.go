@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/supnode/supnode/internal/mux"
-	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/internal/stream/mux"
+	"github.com/supnode/supnode/node/internal/guardian"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/privatenet"
+	"github.com/supnode/supnode/internal/container/privatenet"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/machine"
 )

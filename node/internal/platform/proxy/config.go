@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/mux"
+	"github.com/supnode/supnode/internal/stream/mux"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/supnode/supnode/internal/inplace"
-	"github.com/supnode/supnode/internal/mux"
-	"github.com/supnode/supnode/internal/privatenet"
+	"github.com/supnode/supnode/internal/container/privatenet"
+	"github.com/supnode/supnode/internal/host/inplace"
+	"github.com/supnode/supnode/internal/stream/mux"
 )
 
 const (

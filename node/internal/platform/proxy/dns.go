@@ -5,8 +5,8 @@ import (
 	"net"
 	"time"
 
+	"github.com/supnode/supnode/internal/container/privatenet"
 	"github.com/supnode/supnode/internal/poll"
-	"github.com/supnode/supnode/internal/privatenet"
 )
 
 // The sockets of a private container's name server. Their name is the path of its hosts file.

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/mux"
-	"github.com/supnode/supnode/internal/privatenet"
+	"github.com/supnode/supnode/internal/container/privatenet"
+	"github.com/supnode/supnode/internal/stream/mux"
 	"github.com/supnode/supnode/node/internal/request"
 	sup "github.com/supnode/supnode/supervisor"
 )

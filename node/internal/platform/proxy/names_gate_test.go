@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/supnode/supnode/internal/mux"
+	"github.com/supnode/supnode/internal/stream/mux"
 	"github.com/supnode/supnode/test/virtualtime"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/privatenet"
+	"github.com/supnode/supnode/internal/container/privatenet"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

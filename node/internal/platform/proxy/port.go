@@ -6,8 +6,8 @@ import (
 
 	proxyproto "github.com/pires/go-proxyproto"
 
-	"github.com/supnode/supnode/internal/mux"
-	"github.com/supnode/supnode/internal/privatenet"
+	"github.com/supnode/supnode/internal/container/privatenet"
+	"github.com/supnode/supnode/internal/stream/mux"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -18,7 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/node/internal/guardian"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/mux"
+	"github.com/supnode/supnode/internal/stream/mux"
 	"github.com/supnode/supnode/node/internal/platform/certs"
 	"github.com/supnode/supnode/node/internal/platform/httpproxy"
 	"github.com/supnode/supnode/node/internal/request"

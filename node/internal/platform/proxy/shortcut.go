@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/node/internal/guardian"
 )
 
 // A shortcut lets the proxy repeat a dial by itself for a moment. Asking the node each time would add half

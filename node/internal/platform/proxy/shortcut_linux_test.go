@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/node/internal/guardian"
 	"github.com/supnode/supnode/test/machine"
 	"github.com/supnode/supnode/test/virtualtime"
 )

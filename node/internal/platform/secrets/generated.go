@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/envfile"
 	"github.com/supnode/supnode/internal/health"
+	"github.com/supnode/supnode/internal/manifest/envfile"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"

@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/reload"
+	"github.com/supnode/supnode/internal/host/reload"
 	"github.com/supnode/supnode/internal/secret"
 	sup "github.com/supnode/supnode/supervisor"
 )

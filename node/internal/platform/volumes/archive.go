@@ -21,8 +21,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/supnode/supnode/internal/diskspace"
-	"github.com/supnode/supnode/internal/durable"
+	"github.com/supnode/supnode/internal/host/diskspace"
+	"github.com/supnode/supnode/internal/host/durable"
 )
 
 const (

@@ -9,10 +9,10 @@ import (
 	"os/exec"
 	"path/filepath"
 
-	"github.com/supnode/supnode/internal/diskspace"
 	"github.com/supnode/supnode/internal/health"
+	"github.com/supnode/supnode/internal/host/diskspace"
 	"github.com/supnode/supnode/internal/poll"
-	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/node/internal/guardian"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

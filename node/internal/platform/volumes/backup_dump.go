@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/supnode/supnode/internal/console"
-	"github.com/supnode/supnode/internal/diskspace"
+	"github.com/supnode/supnode/internal/host/diskspace"
+	"github.com/supnode/supnode/internal/stream/console"
 )
 
 // dumpWithScratch is dump for a command that gets a temporary directory of its own.

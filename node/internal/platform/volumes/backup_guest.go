@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/supnode/supnode/internal/console"
 	"github.com/supnode/supnode/internal/poll"
+	"github.com/supnode/supnode/internal/stream/console"
 )
 
 const (

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/console"
-	"github.com/supnode/supnode/internal/diskspace"
+	"github.com/supnode/supnode/internal/host/diskspace"
 	"github.com/supnode/supnode/internal/secret"
+	"github.com/supnode/supnode/internal/stream/console"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/machine"
 )

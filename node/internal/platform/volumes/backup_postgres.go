@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/supnode/supnode/internal/diskspace"
+	"github.com/supnode/supnode/internal/host/diskspace"
 )
 
 // pg_basebackup can print an archive only if it fetches the WAL at its end, and then uses no replication slot.

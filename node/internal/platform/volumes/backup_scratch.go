@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/supnode/supnode/internal/console"
+	"github.com/supnode/supnode/internal/stream/console"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/console"
-	"github.com/supnode/supnode/internal/diskspace"
+	"github.com/supnode/supnode/internal/host/diskspace"
 	"github.com/supnode/supnode/internal/secret"
+	"github.com/supnode/supnode/internal/stream/console"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/durable"
+	"github.com/supnode/supnode/internal/host/durable"
 	"github.com/supnode/supnode/internal/poll"
-	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/node/internal/guardian"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/supnode/supnode/internal/diskspace"
+	"github.com/supnode/supnode/internal/host/diskspace"
 )
 
 // Package tar reads GNU's sparse format 1.0, but cannot write it or say where the holes are.

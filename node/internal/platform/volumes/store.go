@@ -15,7 +15,7 @@ import (
 	"syscall"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/durable"
+	"github.com/supnode/supnode/internal/host/durable"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

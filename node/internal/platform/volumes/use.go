@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/durable"
-	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/format/feature"
 	"github.com/supnode/supnode/internal/health"
+	"github.com/supnode/supnode/internal/host/durable"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/service"

@@ -1,0 +1,294 @@
+package podman
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/supnode/supnode/internal/host/diskspace"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+const (
+	// maxPulls bounds the pulls that run or wait, and maxActivePulls those that run.
+	maxPulls, maxActivePulls = 256, 4
+	// retryDelay is the pause before a failed background pull is repeated.
+	retryDelay = time.Minute
+)
+
+// Key returns the name under which an image is stored. It omits the tag of a pinned image.
+func Key(image sup.Image) sup.Image {
+	switch repository, tag, digest := image.Split(); {
+	case repository == "":
+		return image
+	case digest == "":
+		return sup.Image(repository + ":" + tag)
+	default:
+		return sup.Image(repository + "@" + string(digest))
+	}
+}
+
+type pullKey struct {
+	image       sup.Image
+	credentials string
+}
+
+// A pull is shared by all who need its image, and continues if they give up.
+type pull struct {
+	key     pullKey
+	began   time.Time
+	joined  atomic.Bool // by another request; see restartPolls
+	done    chan struct{}
+	added   bool     // Podman did not have the image
+	digests []string // see entry
+	image   Image    // set, like err, before done is closed
+	err     error
+}
+
+type failure struct {
+	err error
+	at  time.Time
+}
+
+// Check returns the reason that the node cannot run an image, as far as it is known without a pull.
+func (e *Engine) Check(image sup.Image) error {
+	if err := e.admit(image); err != nil {
+		return err
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.failures[Key(image)].err
+}
+
+// Pull returns an image. It asks the registry unless the image is pinned and stored. credentials is
+// the value of a pull secret, or nil.
+func (e *Engine) Pull(ctx context.Context, image sup.Image, credentials []byte) (Image, error) {
+	if err := e.admit(image); err != nil {
+		return Image{}, err
+	}
+	if stored, found := e.Stored(image); found {
+		if e.exists(ctx, stored.ID) {
+			return stored, nil
+		}
+		e.forget(stored.ID)
+	}
+	p := e.start(pullKey{Key(image), string(credentials)}, true)
+	select {
+	case <-p.done:
+		return p.image, p.err
+	case <-ctx.Done():
+		return Image{}, ctx.Err()
+	}
+}
+
+// exists reports whether Podman has an image, if possible without waiting for its lock.
+func (e *Engine) exists(ctx context.Context, id string) bool {
+	if e.storageFound.Load() { // podman info waits for the lock of every container on the host
+		if _, err := os.Stat(e.configFile(id)); err == nil {
+			return true
+		}
+	}
+	_, err := run(ctx, "image", "exists", id)
+	_, missing := errors.AsType[*commandError](err)
+	return !missing
+}
+
+// Prefetch pulls an image in the background, unless it is stored or its pull has failed recently.
+func (e *Engine) Prefetch(image sup.Image, credentials []byte) {
+	e.mu.Lock()
+	last, stored := e.failures[Key(image)], e.inventory.Images[Key(image)] != nil
+	e.mu.Unlock()
+	if !stored && time.Since(last.at) >= retryDelay && e.admit(image) == nil {
+		e.start(pullKey{Key(image), string(credentials)}, false)
+	}
+}
+
+func (e *Engine) start(k pullKey, awaited bool) *pull {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if p := e.pulls[k]; p != nil {
+		p.joined.CompareAndSwap(false, awaited)
+		return p
+	}
+	p := &pull{key: k, began: time.Now(), done: make(chan struct{}), err: e.ctx.Err()}
+	if len(e.pulls) >= maxPulls {
+		p.err = fmt.Errorf("this node is already pulling %d images; try again", maxPulls)
+	}
+	if p.err != nil {
+		close(p.done)
+		return p
+	}
+	e.pulls[k] = p
+	e.work.Go(func() {
+		defer close(p.done)
+		ctx, cancel := context.WithTimeout(e.ctx, PullTimeout)
+		defer cancel()
+		p.image, p.err = e.fetchIntact(ctx, p)
+		if errors.Is(p.err, diskspace.ErrNoSpace) && e.makeRoom(ctx, p) {
+			p.image, p.err = e.fetchIntact(ctx, p)
+		}
+		if p.err != nil {
+			p.err = fmt.Errorf("cannot pull %s: %w", k.image.Short(), p.err)
+		}
+		e.finish(k, p)
+	})
+	return p
+}
+
+// finish records the result of a pull.
+func (e *Engine) finish(k pullKey, p *pull) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	delete(e.pulls, k)
+	key := k.image
+	if repository, _, _ := key.Split(); p.err == nil && repository != "" {
+		key = sup.Image(repository + "@" + string(p.image.Digest))
+	}
+	switch {
+	case p.err == nil:
+		for _, x := range e.inventory.Images {
+			if x.tag == k.image {
+				x.tag = ""
+			}
+		}
+		delete(e.failures, key)
+		e.inventory.Images[key] = &entry{Image: p.image, Used: time.Now(), tag: k.image, digests: p.digests}
+		e.save()
+	case key.Pinned() && e.ctx.Err() == nil && e.inventory.Images[key] == nil:
+		if e.failures[key].err == nil {
+			e.config.Log.Warn("cannot pull image", "image", key, "error", p.err)
+		}
+		e.failures[key] = failure{p.err, time.Now()}
+	}
+}
+
+func (e *Engine) fetch(ctx context.Context, p *pull) (Image, error) {
+	k := p.key
+	repository, _, digest := k.image.Split()
+	if digest != "" && !e.records().lacks(digest) {
+		if found, err := inspect(ctx, string(k.image)); err == nil {
+			return e.describe(found, digest)
+		}
+	}
+	select {
+	case e.slots <- struct{}{}:
+		defer func() { <-e.slots }()
+	case <-ctx.Done():
+		return Image{}, ctx.Err()
+	}
+	if repository == "" {
+		return e.fetchUpload(ctx, p)
+	}
+	env, remove, err := e.writeCredentials(repository, k.credentials)
+	if err != nil {
+		return Image{}, err
+	}
+	defer remove()
+	found, err := e.pullAndRecord(ctx, p, "docker://", string(k.image), env)
+	if err != nil {
+		return Image{}, err
+	}
+	image, err := e.describe(found, digest)
+	if err != nil || digest != "" {
+		return image, err
+	}
+	// Registries limit the downloads of manifests. If the pull has added no digest, the tag has not moved.
+	p.digests = slices.Compact(slices.Sorted(slices.Values(found.RepoDigests)))
+	if image.Digest = e.resolved(k.image, p.digests); image.Digest != "" && !p.added {
+		return image, nil
+	}
+	if image.Digest, err = e.resolve(ctx, p, found, env); err != nil {
+		return Image{}, err
+	}
+	return image, e.addLastingName(ctx, repository, image)
+}
+
+var errTagMoved = errors.New("its tag changed during the pull; try again")
+
+// resolve returns the digest that a tag has in the registry. Podman does not report it. It lists every
+// digest under which it has seen the image, including that of one platform's manifest, which nodes of
+// another architecture could not run. The right one has the same manifest as the tag.
+func (e *Engine) resolve(ctx context.Context, p *pull, found inspection, env []string) (sup.Digest, error) {
+	repository, _, _ := p.key.image.Split()
+	var candidates []sup.Digest
+	for _, name := range found.RepoDigests {
+		_, digest, _ := strings.Cut(name, "@")
+		candidates = append(candidates, sup.Digest(digest))
+	}
+	slices.Sort(candidates)
+	if candidates = slices.Compact(candidates); len(candidates) == 1 {
+		return candidates[0], nil
+	}
+	manifest := func(name string) string {
+		out, err := e.runPull(ctx, command{args: []string{"manifest", "inspect", name}, env: env}, &p.joined)
+		if failed, ok := errors.AsType[*commandError](err); ok { // which quotes a manifest that is not an index
+			return strings.ReplaceAll(failed.text, name, "")
+		}
+		return out
+	}
+	want := manifest(string(p.key.image))
+	candidates = slices.DeleteFunc(candidates, func(d sup.Digest) bool { return strings.Contains(want, string(d)) })
+	if len(candidates) == 1 { // the tag is an index that lists all the others
+		return candidates[0], nil
+	}
+	for _, d := range candidates {
+		if name := repository + "@" + string(d); manifest(name) == want {
+			// Two errors can be equal too, so only a pull proves that other nodes get the same image.
+			same, err := e.pullAndRecord(ctx, p, "docker://", name, env)
+			if err == nil && same.ID != found.ID {
+				err = errTagMoved
+			}
+			return d, err
+		}
+	}
+	return "", errTagMoved
+}
+
+// credentialsDir is in memory.
+const credentialsDir = "/dev/shm"
+
+// removeStale removes one kind of directory of pulls that a crash or a restart in place has interrupted.
+func (e *Engine) removeStale(parent, kind string) {
+	dirs, _ := filepath.Glob(filepath.Join(parent, e.prefix+kind+"*")) // an invalid pattern matches nothing
+	for _, dir := range dirs {
+		if err := os.RemoveAll(dir); err != nil {
+			e.config.Log.Warn("cannot remove the files of an interrupted pull", "dir", dir, "error", err)
+		}
+	}
+}
+
+// writeCredentials returns the variables that give podman the value of a pull secret.
+func (e *Engine) writeCredentials(repository, secret string) (env []string, remove func(), err error) {
+	if secret = strings.TrimSpace(secret); secret == "" {
+		return nil, func() {}, nil
+	}
+	var config struct { // without credential helpers, which are programs
+		Auths map[string]json.RawMessage `json:"auths"`
+	}
+	if secret[0] != '{' && strings.Contains(secret, ":") {
+		registry, _, _ := strings.Cut(repository, "/")
+		secret = fmt.Sprintf(`{"auths": {%q: {"auth": %q}}}`, registry, base64.StdEncoding.EncodeToString([]byte(secret)))
+	}
+	if json.Unmarshal([]byte(secret), &config) != nil || len(config.Auths) == 0 {
+		return nil, nil, errors.New(`pull_secret must hold USER:PASSWORD or a Docker config.json with "auths"`)
+	}
+	dir, err := os.MkdirTemp(credentialsDir, e.prefix+"auth-")
+	if err != nil {
+		return nil, nil, err
+	}
+	file, remove := filepath.Join(dir, "config.json"), func() { _ = os.RemoveAll(dir) }
+	text, _ := json.Marshal(config) // it was just decoded
+	if err := os.WriteFile(file, text, 0o600); err != nil {
+		remove()
+		return nil, nil, err
+	}
+	return []string{"REGISTRY_AUTH_FILE=" + file, "DOCKER_CONFIG=" + dir}, remove, nil // Podman 4's manifest inspect reads only the second
+}

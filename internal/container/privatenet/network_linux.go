@@ -1,0 +1,115 @@
+package privatenet
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/supnode/supnode/internal/host/inplace"
+)
+
+// rulesTimeout bounds the installation of the rules.
+const rulesTimeout = 20 * time.Second
+
+// Siblings and published ports connect from inside the network, through loopback.
+const (
+	filterRules = `*filter
+:INPUT DROP
+-A INPUT -i lo -j ACCEPT
+-A INPUT -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT
+`
+	resolverAddr = "127.0.0.11:1" // not port 53, so that the container can run a name server of its own
+	ipv4Rules    = filterRules + `COMMIT
+*nat
+-A OUTPUT -p tcp -d ` + addresses + ` -j REDIRECT --to-ports 1
+-A OUTPUT -p udp -d 127.0.0.11 --dport 53 -j DNAT --to-destination ` + resolverAddr + `
+-A OUTPUT -p tcp -d 127.0.0.11 --dport 53 -j DNAT --to-destination ` + resolverAddr + `
+COMMIT
+`
+	ipv6Rules = filterRules + "-A INPUT -p ipv6-icmp -j ACCEPT\nCOMMIT\n" // for neighbor discovery
+)
+
+// Check returns an error if the host lacks a program that SetUp needs.
+func Check() error {
+	for _, program := range []string{"iptables-restore", "ip6tables-restore"} {
+		if _, err := exec.LookPath(program); err != nil {
+			return fmt.Errorf("network: private needs %s, which is not in PATH on this node; install iptables", program)
+		}
+	}
+	return nil
+}
+
+// SetUp installs the rules, writes the hosts file and returns the listener for the siblings' addresses.
+// The calling thread must be in the network of the container, whose address and names are addr and own.
+func (d Dir) SetUp(ctx context.Context, addr netip.Addr, own, siblings []string) (inplace.Socket, error) {
+	if err := restore(ctx, "iptables-restore", ipv4Rules); err != nil {
+		return nil, err
+	}
+	if _, err := os.Stat("/proc/thread-self/net/if_inet6"); !errors.Is(err, os.ErrNotExist) {
+		if err := restore(ctx, "ip6tables-restore", ipv6Rules); err != nil {
+			return nil, err
+		}
+	}
+	hosts := fmt.Sprintf("127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n%s %s\n", addr, strings.Join(own, " "))
+	if host, ok := gateway(); ok {
+		hosts += host.String() + " host.containers.internal host.docker.internal\n"
+	}
+	if err := cmp.Or(os.WriteFile(d.Hosts(), []byte(hosts), 0o644), d.AddHosts(siblings)); err != nil {
+		return nil, err
+	}
+	var config net.ListenConfig
+	config.SetMultipathTCP(false) // it has no SO_ORIGINAL_DST
+	l, err := config.Listen(ctx, "tcp4", "127.0.0.1:1")
+	if err != nil {
+		return nil, err
+	}
+	return l.(*net.TCPListener), nil
+}
+
+func restore(ctx context.Context, program, rules string) error {
+	ctx, cancel := context.WithTimeout(ctx, rulesTimeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, program, "--wait", "--noflush")
+	cmd.Stdin = strings.NewReader(rules)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w: %.300s", program, err, bytes.TrimSpace(out))
+	}
+	return nil
+}
+
+// gateway returns the next hop of the default route of the calling thread's network.
+func gateway() (netip.Addr, bool) {
+	routes, _ := os.ReadFile("/proc/thread-self/net/route")
+	for line := range strings.Lines(string(routes)) {
+		if fields := strings.Fields(line); len(fields) > 2 && fields[1] == "00000000" {
+			n, err := strconv.ParseUint(fields[2], 16, 32)
+			return netip.AddrFrom4([4]byte(binary.NativeEndian.AppendUint32(nil, uint32(n)))), err == nil
+		}
+	}
+	return netip.Addr{}, false
+}
+
+// Destination returns the address that a client of the listener has dialed.
+func Destination(client *net.TCPConn) (netip.AddrPort, error) {
+	var value *unix.IPv6Mreq // a buffer that is large enough for a sockaddr_in
+	err := inplace.WithFD(client, func(fd int) (err error) {
+		value, err = unix.GetsockoptIPv6Mreq(fd, unix.SOL_IP, unix.SO_ORIGINAL_DST)
+		return err
+	})
+	if err != nil {
+		return netip.AddrPort{}, fmt.Errorf("read the original destination: %w", err)
+	}
+	return netip.AddrPortFrom(netip.AddrFrom4([4]byte(value.Multiaddr[4:8])), binary.BigEndian.Uint16(value.Multiaddr[2:4])), nil
+}

@@ -1,0 +1,141 @@
+package guardian
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"syscall"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/supnode/supnode/internal/container/podman"
+	"github.com/supnode/supnode/internal/host/inplace"
+	"github.com/supnode/supnode/node/internal/guardian/internal/wire"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Config configures a [Runner].
+type Config struct {
+	Node    sup.NodeName
+	NodeID  string // the node's UUID, from which the process mark is derived
+	DataDir string // where Logs are by default: DataDir/logs/SUP/CHILD.log
+	Logs    *Logs
+
+	// Lock is the result of [Acquire]. The runner takes ownership of it.
+	Lock *Lock
+	// Listener is the node's TCP listener, or nil. The guardian keeps a duplicate open until every
+	// command is dead, so a refused connection proves that none is running (P0).
+	Listener syscall.Conn
+
+	// Crash is the file to which package crash directs fatal errors, or nil. The guardian reads it
+	// after this process dies.
+	Crash *os.File
+
+	Allow      Allow
+	DenyEnv    Deny
+	Users      Users
+	Isolation  Isolation    // default Group
+	Cgroup     string       // parent cgroup: CgroupAuto (default), CgroupOff or a directory
+	Executable string       // the guardian's binary; default this program
+	Logger     hclog.Logger // default none
+
+	// MemoryReserve is the memory that commands must leave free, if the cgroup can enforce that. It is off unless positive.
+	MemoryReserve sup.Size
+
+	// Bundles is nil if commands cannot use uploaded files.
+	Bundles Bundles
+	// Containers is nil if commands cannot have an image. Volumes lists the paths that they may mount.
+	Containers *podman.Engine
+	Volumes    Allow
+	// NamedVolumes is nil if commands cannot have them.
+	NamedVolumes Volumes
+
+	// Network is nil if containers cannot be private.
+	Network Network
+
+	// Door serves the child socket of an incarnation until the listener is closed. If it is nil,
+	// commands get no child socket.
+	Door func(at net.Listener, k sup.Key, inc sup.Incarnation)
+
+	ping         time.Duration // default pingInterval
+	survivorWait time.Duration // replaces maxSurvivorWait in tests
+}
+
+// Network is the node's knowledge of the cluster's ports and names.
+type Network interface {
+	// Siblings returns the host names for a private container, and whether the node knows of that
+	// container yet. outdated is closed when the results may have changed.
+	Siblings(sup.Key, sup.Incarnation) (names []string, listed bool, outdated <-chan struct{})
+	// ServeSiblings serves the listener of a supervisor's private container until remove closes it.
+	ServeSiblings(sup.Name, inplace.Socket) (remove func())
+	// Reserves reports whether a spec names a port, which must then not be assigned.
+	Reserves(port int) bool
+}
+
+// Bundles provides the unpacked trees of bundles.
+type Bundles interface {
+	// Acquire fetches and unpacks a bundle if necessary, and keeps its tree until release is called.
+	Acquire(context.Context, sup.Digest) (release func(), err error)
+	// Dir returns the directory of a tree, without symbolic links, and whether it exists.
+	Dir(sup.Digest) (dir string, ok bool)
+	// Copy makes a writable copy of an acquired tree. An ID of -1 stands for the user or group of this
+	// process.
+	Copy(ctx context.Context, d sup.Digest, uid, gid int) (dir string, remove func() error, err error)
+}
+
+// Volumes provides the directories of named volumes.
+type Volumes interface {
+	// Check returns an error if the node cannot hold volumes.
+	Check() error
+	// Current returns the directory of a volume's only active copy on this node, or "". It is advisory.
+	Current(volume sup.Key) string
+	// Open returns the directories that hold the current data of an incarnation's volumes, by name. It
+	// creates the volumes that do not exist.
+	Open(context.Context, VolumeUser) (map[sup.ChildID]string, error)
+}
+
+// VolumeUser is an incarnation that needs its volumes.
+type VolumeUser struct {
+	Key sup.Key
+	Inc sup.Incarnation
+	// UID and GID own a command's new volumes. An ID of -1 stands for the user or group of this process.
+	UID, GID int
+	// Initial is set for a container. It returns the directory of the image over which a volume is
+	// mounted, or "" if there is none, and the owner of a volume to which the image contributes nothing.
+	Initial func(name sup.ChildID) (dir string, uid, gid int, err error)
+}
+
+// Isolation selects how commands are contained.
+type Isolation string
+
+// Values of exec.isolation.
+const (
+	// Group tracks a command by its process group and descendants.
+	Group Isolation = "group"
+	// PIDNamespace makes the guardian the first process of a PID namespace: the kernel kills all commands with it, however
+	// it dies. It needs root. Commands see their own pids and /proc.
+	PIDNamespace Isolation = wire.PIDNamespace
+)
+
+// Special values of exec.cgroup.
+const (
+	CgroupAuto = "auto" // supnode's own cgroup, if delegated to it
+	CgroupOff  = "off"
+)
+
+// Users lists the names or IDs of the users that commands may run as. The first is the default. An
+// empty list allows only supnode's own user.
+type Users []string
+
+// Health is the status of a [Runner].
+type Health struct {
+	Alive    bool // the guardian process is running
+	Fenced   bool // the session is over: nothing may run
+	Commands int  // commands that have not exited
+
+	MemoryWarning string // why Config.MemoryReserve is not kept, or empty
+}
+
+// ErrPauseTooLong is returned by Runner.Pause if its work has not ended in time.
+var ErrPauseTooLong = errors.New("the pause has reached its limit")

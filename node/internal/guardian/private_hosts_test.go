@@ -1,0 +1,57 @@
+//go:build linux
+
+package guardian
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/supnode/supnode/internal/health"
+	"github.com/supnode/supnode/node/internal/agent"
+	"github.com/supnode/supnode/node/internal/guardian/internal/runrecord"
+	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/virtualtime"
+)
+
+// oneSibling is a Network with the name db.
+type oneSibling struct {
+	Network
+	tasks health.Tasks
+}
+
+func (n *oneSibling) Tasks() *health.Tasks { return &n.tasks }
+
+func (*oneSibling) Siblings(sup.Key, sup.Incarnation) ([]string, bool, <-chan struct{}) {
+	return []string{"db"}, true, nil
+}
+
+func TestUnwritableHostsFileIsAProblemUntilARetrySucceeds(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		network, web := new(oneSibling), agent.Spawn{}
+		web.Key = sup.Key{Supervisor: "shop", Child: "web"}
+		r := &Runner{
+			config: Config{Network: network, Logger: hclog.NewNullLogger()},
+			record: &runrecord.Record{Path: filepath.Join(t.TempDir(), "record")},
+		}
+		hosts := r.networkDir(web).Hosts()
+		if err := os.MkdirAll(filepath.Dir(hosts), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		go r.followSiblings(t.Context(), web)
+		time.Sleep(time.Minute)
+		if got := network.tasks.Problems(time.Now()); len(got) != 1 || got[0].Subject != "update the hosts file of shop/web" {
+			t.Errorf("without the file, the problems are %+v", got)
+		}
+		if err := os.WriteFile(hosts, nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * hostsRetry)
+		if got := network.tasks.Problems(time.Now()); len(got) != 0 {
+			t.Errorf("with the file, the problems are %+v", got)
+		}
+	})
+}

@@ -1,0 +1,208 @@
+package leader
+
+import (
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/lease"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// startSet starts the set site/web with n2 as its home.
+func (w *world) startSet(count int, sel *sup.Selector) {
+	w.t.Helper()
+	s, wrong := sup.Spec{Name: "site", Selector: sel, Children: []sup.ChildSpec{
+		{ID: "web", Count: &count, Behavior: "exec", Args: sup.Args(sup.ExecArgs{Command: "/web"})},
+	}}.Prepared()
+	w.want(wrong == nil, "the manifest is invalid: %v", wrong)
+	w.ask(fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: s, Home: "n2"}})
+	w.settle()
+	w.running()
+}
+
+func (w *world) wantReplicas(want map[sup.NodeName]int) {
+	w.t.Helper()
+	got := w.st.ReplicasByNode(key("site", "web"))
+	w.want(maps.Equal(got, want), "replicas are on %v, want %v", got, want)
+}
+
+func TestDrainKeepsBudgetAcrossLeaders(t *testing.T) {
+	w := commanders(t)
+	w.startSet(4, nil)
+	w.seen()
+	w.ask(fsm.Command{Drain: &fsm.Drain{Node: "n2"}})
+	w.commit()
+	w.want(len(moved(w.log[0].Entry)) == 1 && len(w.stops(w.seen(), "n2")) == 0, "a replica must not stop before its Move commits")
+	for range 4 {
+		for _, step := range []func(){func() { w.reportExits("n2", 9) }, w.running} {
+			w.lead()
+			w.ready("n1", "n2", "n3")
+			w.run(second)
+			w.want(w.underWay() == 1, "%d replicas are down", w.underWay())
+			step()
+			w.settle()
+		}
+	}
+	w.wantReplicas(map[sup.NodeName]int{"n1": 2, "n3": 2})
+}
+
+func TestLeaveDeadlineOverridesBudget(t *testing.T) {
+	w := commanders(t)
+	w.startSet(4, nil)
+	w.from("n2", lease.FromAgent{Goodbye: &lease.Goodbye{Session: w.session["n2"], Within: 2 * second}})
+	w.run(second / 2)
+	w.want(w.stopping("n2") == 1, "%d replicas stop while there is time", w.stopping("n2"))
+	w.run(second)
+	w.want(w.stopping("n2") == 4, "%d replicas stop at the deadline", w.stopping("n2"))
+}
+
+func TestDrainKeepsCommandThatNoTargetCanStart(t *testing.T) {
+	w := commanders(t)
+	w.m.cfg.ChecksStarts = true
+	w.startSet(1, nil)
+	w.ask(fsm.Command{Drain: &fsm.Drain{Node: "n2"}})
+	w.settle()
+	w.step(StartsChecked{Unfit: []bool{true}})
+	w.settle()
+	w.want(w.underWay() == 0 && len(w.st.Staying("n2", 9)) == 1, "staying: %v", w.st.Staying("n2", 9))
+	for range 6 {
+		w.step(w.renewal("n1", 0), w.renewal("n2", 0), w.renewal("n3", 0))
+		w.run(second)
+	}
+	w.want(len(of[CheckStarts](w.seen())) == 2, "the targets were not asked again")
+	w.step(StartsChecked{Unfit: []bool{false}})
+	w.settle()
+	w.want(w.stopping("n2") == 1, "the command was not moved once it could start")
+}
+
+func TestSpreadSurvivesRestartAndRebalance(t *testing.T) {
+	w := commanders(t)
+	w.startOn("n1", "load", "job", 9, sup.OneForOne)
+	w.startSet(3, sup.SpreadReplicas)
+	for _, commands := range [][]fsm.Command{
+		{{RollingRestart: &fsm.RollingRestart{Supervisor: "site"}}},
+		{{Drain: &fsm.Drain{Node: "n3"}}, {Drain: &fsm.Drain{Node: "n3", Undo: true}}, {Rebalance: &fsm.Rebalance{}}},
+	} {
+		for _, c := range commands {
+			w.ask(c)
+			w.settle()
+			w.want(w.underWay() == 1 || c.Drain != nil, "%d replicas are down", w.underWay())
+			for range 3 {
+				for n := range w.session {
+					w.reportExits(n, 9)
+				}
+				w.settle()
+				w.running()
+			}
+		}
+		w.wantReplicas(map[sup.NodeName]int{"n1": 1, "n2": 1, "n3": 1})
+	}
+}
+
+func TestColdStartWaitsForKnownNodes(t *testing.T) {
+	for _, want := range []map[sup.NodeName]int{{"n1": 2, "n2": 2, "n3": 2}, {"n1": 3, "n2": 3}} {
+		w := commanders(t)
+		w.startSet(6, sup.RoundRobin)
+		for n, session := range w.session {
+			w.apply(fsm.Entry{Commands: []fsm.Command{{Left: &fsm.Left{Node: n, Session: session}}}})
+		}
+		w.lead(func(c *Config) { c.Servers = []sup.NodeName{"n1"} })
+		for n := range want {
+			w.run(second / 2)
+			w.wantReplicas(nil)
+			w.join(n, "exec")
+		}
+		if len(want) < 3 {
+			w.run(2 * second)
+		}
+		w.wantReplicas(want)
+	}
+}
+
+// After a power cut, no node can register until the previous sessions have timed out.
+func TestColdStartWaitsForRebootedNodes(t *testing.T) {
+	for _, want := range []map[sup.NodeName]int{{"n1": 2, "n2": 2, "n3": 2}, {"n1": 3, "n2": 3}} {
+		w := newWorld(t)
+		for _, n := range []sup.NodeName{"n1", "n2", "n3"} {
+			r := w.registration(n, "exec")
+			r.Instance = 1
+			w.session[n] = w.apply(fsm.Entry{Commands: []fsm.Command{{Register: r}}}).Results[0].Session
+		}
+		w.lead()
+		w.ready("n1", "n2", "n3")
+		w.startSet(6, sup.RoundRobin)
+		w.lead(func(c *Config) { c.Servers = []sup.NodeName{"n1"} })
+		w.want(w.registerInstance(w.connect(2, sup.Session{}), 2).InUse, "the rebooted node did not have to wait")
+		w.run(w.st.Lease().Wait() + ms)
+		for n := range want {
+			w.run(w.st.Lease().H / 6)
+			w.wantReplicas(nil)
+			w.join(n, "exec")
+		}
+		if len(want) < 3 {
+			w.run(w.st.Lease().H)
+		}
+		w.wantReplicas(want)
+	}
+}
+
+// A copy of a node that has registered in this term is no sign of a reboot.
+func TestColdStartIsNotProlongedByCopy(t *testing.T) {
+	w := newWorld(t)
+	w.lead(func(c *Config) { c.Servers = []sup.NodeName{"n1"} })
+	original := w.connect(1, sup.Session{})
+	w.registerInstance(original, 1)
+	w.want(w.registerInstance(w.connect(2, sup.Session{}), 2).InUse, "the copy did not have to wait")
+	w.run(second)
+	w.stream["n2"], w.session["n2"] = original, w.st.Node("n2").Session
+	w.renew("n2", second)
+	w.ask(start("site", sup.RoundRobin, "web"))
+	w.run(w.st.Lease().TTL - second - ms)
+	w.want(w.node(key("site", "web")) == "", "the leader did not wait for n1")
+	w.run(ms)
+	w.want(w.node(key("site", "web")) == "n2", "the leader still waits for n1 after a TTL")
+}
+
+// The node of web.1 falls silent just before a request that would stop web.2.
+func TestPlannedStopWaitsForHeartbeatOfSibling(t *testing.T) {
+	for name, request := range map[string]func(*world){
+		"scale": func(w *world) {
+			apply, _ := w.st.ScaleBase(&fsm.Scale{Set: key("site", "web"), Count: 1})
+			apply.Spec.Children = apply.Spec.Children[:1]
+			w.ask(fsm.Command{ApplyManifest: apply})
+		},
+		"drain": func(w *world) { w.drain("n3", false) },
+		"leave": func(w *world) {
+			w.from("n3", lease.FromAgent{Goodbye: &lease.Goodbye{Session: w.session["n3"], Within: 30 * second}})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := commanders(t)
+			w.m.cfg.Rounds = true
+			w.drain("n1", false)
+			w.startSet(2, sup.SpreadReplicas)
+			w.drain("n1", true)
+			w.want(w.node(key("site", "web.1")) == "n2" && w.node(key("site", "web.2")) == "n3", "unexpected placement")
+			w.run(10 * ms)
+			request(w)
+			w.step(w.renewal("n1", 2*second), w.renewal("n3", 2*second))
+			w.run(600 * ms)
+			w.want(w.st.Child(key("site", "web.2")).Phase == fsm.Running, "the last replica that serves was stopped")
+			w.renew("n2", 2*second)
+			w.settle()
+			w.want(w.st.Child(key("site", "web.2")).Phase == fsm.Stopping, "the stop did not follow the heartbeat at once")
+		})
+	}
+}
+
+func TestNodeThatMissesHeartbeatsIsUnresponsive(t *testing.T) {
+	w := commanders(t)
+	w.run(900 * ms)
+	w.renew("n2", 2*second)
+	w.run(500 * ms)
+	w.ask(start("other", nil))
+	silent := w.log[len(w.log)-1].Entry.Unresponsive
+	w.want(silent != nil && slices.Equal(silent.Nodes, []sup.NodeName{"n3"}), "silent: %+v", silent)
+}
