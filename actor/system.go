@@ -62,6 +62,8 @@ type Options struct {
 	External bool
 	// Now is the wall clock of alarms. The default is time.Now.
 	Now func() time.Time
+	// Pauses, if set, is the clock of a local node. Timeouts then do not count the pauses of its process.
+	Pauses *pause.Clock
 	// Encode makes local messages and replies go through the wire encoding, for tests.
 	Encode bool
 	// CallTimeout applies to calls without a deadline. 0 means DefaultCallTimeout, and a negative
@@ -190,11 +192,7 @@ func NewSystem(o Options) *System {
 		o.Now = time.Now
 	}
 	o.CallTimeout = cmp.Or(o.CallTimeout, DefaultCallTimeout)
-	var pauses *pause.Clock
-	if host, ok := o.Watch.(interface{ Pauses() *pause.Clock }); ok { // a field of Options would be public API
-		pauses = host.Pauses()
-	}
-	return &System{o: o, pauses: pauses, calls: calls{pauses: pauses},
+	return &System{o: o, pauses: o.Pauses, calls: calls{pauses: o.Pauses},
 		cells:     keyed.NewTable(func(c *cell) Key { return c.slot.key }),
 		weakSlots: map[Key]weak.Pointer[slot]{}, wakes: map[*slot]*wake{},
 		buffers: newBuffers(), behaviors: map[string]*behaviorInfo{}, empty: make(chan struct{}),

@@ -10,7 +10,6 @@ import (
 	"github.com/supnode/supnode/internal/actors/actorhost"
 	"github.com/supnode/supnode/internal/actors/alarm"
 	"github.com/supnode/supnode/internal/host/clock"
-	"github.com/supnode/supnode/internal/host/pause"
 	"github.com/supnode/supnode/node/internal/agent"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -61,7 +60,7 @@ func Start(c Config, sink func(agent.Event)) *Runner {
 		Monitor: c.Monitor, Keep: c.Keep, Cluster: c.Cluster, Encode: c.Encode,
 		Rollbacks:  c.Rollbacks,
 		KeepAlarms: c.KeepAlarms, Queues: c.Queues, SendOnce: c.SendOnce, Observe: c.Observe,
-		Passivate: c.Passivate, Logger: c.ActorLogger, Now: c.Now,
+		Passivate: c.Passivate, Logger: c.ActorLogger, Now: c.Now, Pauses: r.lease.pauses,
 	})
 	return r
 }
@@ -117,9 +116,6 @@ func (r *Runner) Close() {
 
 // watch tells the sink what the actors do.
 type watch struct{ r *Runner }
-
-// Pauses gives package actor the clock of a local node, or nil.
-func (w watch) Pauses() *pause.Clock { return w.r.lease.pauses }
 
 func (w watch) Started(k actor.Key, inc actor.Incarnation) {
 	w.r.sink(agent.Started{Key: sup.KeyOf(k), Inc: incOf(inc)})
