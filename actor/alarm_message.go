@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"reflect"
 
-	"github.com/supnode/supnode/actor/internal/stored"
 	"github.com/supnode/supnode/internal/actors/alarm"
+	"github.com/supnode/supnode/internal/actors/stored"
 	"github.com/supnode/supnode/internal/actors/wire"
 )
 
@@ -17,6 +17,9 @@ func pack(m Message) (packed alarm.Message, err error) {
 	mustDefine(m.def)
 	if m.def.call {
 		return packed, fmt.Errorf("only a cast can be stored, but %q is a call", m.def.name)
+	}
+	if err := stored.CheckMethods(m.Value); err != nil {
+		return packed, err
 	}
 	if packed.Value, err = m.Append([]byte{}); err != nil {
 		return packed, err
@@ -49,7 +52,7 @@ func (c *cell) unpack(packed alarm.Message) (m Message, err error) {
 	if err != nil {
 		return m, c.messageError(packed.Type, err)
 	}
-	return m, nil
+	return c.slot.sys.bound(m, true), nil
 }
 
 // unpack decodes a stored value. If its type has changed, the rules for checkpoints apply.

@@ -216,7 +216,7 @@ func TestLaterAnswers(t *testing.T) {
 		go func() {
 			n, err := r.run(w, func(c *actor.Context, _ *state) (int, error) {
 				answers <- actor.Later[int](c)
-				return 1, errors.New("left out")
+				return 1, nil
 			})
 			then(n, err)
 		}()

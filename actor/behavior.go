@@ -25,8 +25,8 @@ type Server interface {
 	Init(c *Context, args Args) error
 	// HandleCall handles a call. An error is returned to the caller and does not stop the actor.
 	HandleCall(c *Context, m Message) (reply any, err error)
-	// HandleCast handles a cast. Any error other than ErrUnhandled crashes the actor, except that an
-	// alarm or a durable message is retried instead.
+	// HandleCast handles a cast. An error crashes the actor, except that an alarm or a durable message is
+	// retried instead. ErrUnhandled only counts the cast, unless it is the result of a message to another actor.
 	HandleCast(c *Context, m Message) error
 	// Terminate is called when the incarnation stops, unless it is killed or Init failed. c is
 	// canceled at the shutdown timeout. See [OnTerminate] for when it can save state.
@@ -58,7 +58,7 @@ type Policy uint8
 // Mailbox policies.
 const (
 	RefuseNew  Policy = iota // the sender gets ErrBusy
-	DropOldest               // the oldest waiting cast is dropped and counted as lost; a waiting call gets ErrBusy
+	DropOldest               // the oldest waiting cast, except Up and Down, is dropped and counted as lost; a waiting call gets ErrBusy
 )
 
 // DefaultMailbox is the default mailbox capacity, in messages.

@@ -197,6 +197,11 @@ func closeOnce(ch *chan struct{}) {
 func (c *cell) done(until phase) <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	return c.doneChannel(until)
+}
+
+// doneChannel is like done, but mu is held.
+func (c *cell) doneChannel(until phase) <-chan struct{} {
 	ch := &c.extra().done[until-draining]
 	if *ch == nil {
 		*ch = make(chan struct{})

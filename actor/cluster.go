@@ -19,7 +19,7 @@ type Cluster interface {
 	DeleteName(ctx context.Context, name string) error
 	// Follow calls f for each event after the given ID until ctx is done or f returns an error.
 	Follow(ctx context.Context, after uint64, f func(supervisor.Event) error) error
-	// OnLifecycleEvent calls f for each new event, in order, until stop is called.
+	// OnLifecycleEvent calls f for each new event, in order, until stop is called. f may call stop.
 	OnLifecycleEvent(f func(supervisor.Event)) (stop func())
 }
 
@@ -63,17 +63,18 @@ func (s scopedCluster) OnLifecycleEvent(f func(supervisor.Event)) (stop func()) 
 		}
 	})
 	stopped := make(chan struct{})
-	stop = sync.OnceFunc(func() {
+	markStopped := sync.OnceFunc(func() { close(stopped) })
+	stop = func() {
 		unsubscribe()
-		close(stopped)
-	})
-	// Unsubscribing waits for the callback, so it cannot overlap with the next incarnation.
+		markStopped()
+	}
+	// Unsubscribing here waits for the callback, even one that has called stop, so it cannot overlap with the next incarnation.
 	started := s.cell.startBackground(func(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
-			stop()
 		case <-stopped:
 		}
+		unsubscribe()
 		return nil
 	})
 	if !started {

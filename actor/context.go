@@ -68,8 +68,8 @@ func (c *Context) Ref(supervisor, child string) Ref {
 	return c.cell.slot.sys.Ref(supervisor, child)
 }
 
-// Bind binds a ref that was decoded or created with [RefTo] to the local node. A bound ref can be
-// compared with == and used with any context.
+// Bind binds a ref that the application has decoded, or created with [RefTo], to the local node. A bound ref can
+// be compared with == and used with any context. The refs in messages, arguments and checkpoints arrive bound.
 func (c *Context) Bind(r Ref) Ref { return c.cell.slot.sys.Bind(r) }
 
 // Stop stops the incarnation when the current handler returns, with reason normal if err is nil and

@@ -10,8 +10,8 @@ type deferredReply struct {
 	callers *chain
 }
 
-// Later defers the reply to the current call. The handler's return values are ignored, and the
-// caller waits until answer is called, from another handler or from [Context.Go]. Only the first
+// Later defers the reply to the current call. If the handler returns an error, that is the answer. Otherwise
+// the caller waits until answer is called, from another handler or from [Context.Go]. Only the first
 // answer counts. Without one the call times out, or fails with ErrOutcomeUnknown when the
 // incarnation exits. Later panics outside a call handler.
 //
@@ -41,8 +41,21 @@ func (c *cell) postpone() *deferredReply {
 	if m.deferred == nil {
 		m.deferred = map[*deferredReply]struct{}{}
 	}
-	m.deferred[l] = struct{}{}
+	m.deferred[l], m.deferring = struct{}{}, l
 	return l
+}
+
+// failDeferring answers with the error of its handler a call that was deferred. wait is its state when it began.
+func (c *cell) failDeferring(k *call, wait uint64, err error) {
+	var l *deferredReply
+	c.mu.Lock()
+	if c.more != nil {
+		l, c.more.deferring = c.more.deferring, nil
+	}
+	c.mu.Unlock()
+	if l != nil && l.call == k && l.wait>>stateBits == wait>>stateBits {
+		l.answer(nil, err)
+	}
 }
 
 func (l *deferredReply) answer(reply any, err error) {

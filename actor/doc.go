@@ -4,7 +4,7 @@
 //   - Define messages with [DefineCall] and [DefineCast], and send them to a [Ref].
 //   - Write a behavior with [New], [OnCall] and [OnCast], or run a function with [Func].
 //     Give the behaviors to a node in a registry from [NewRegistry].
-//   - Keep state with [Context.Checkpoint] and [Context.Restored].
+//   - Keep state with [Context.Checkpoint] and [Context.Restored], and release resources with [Context.Cleanup].
 //   - Act later with [Context.SetAlarm], and reliably on another actor with [Send] and [Context.Accept].
 //   - Run one actor per key with Ref.OrStart, [Context.PassivateAfter] and [Context.Delete].
 //

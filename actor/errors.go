@@ -90,7 +90,7 @@ var (
 // isUnhandled reports whether the behavior itself lacks a handler, as opposed to an actor it
 // called.
 func isUnhandled(err error) bool {
-	return err != nil && errors.Is(err, ErrUnhandled) && !errors.As(err, new(*MessageError))
+	return err != nil && errors.Is(err, ErrUnhandled) && !errors.As(err, new(*MessageError)) && !errors.As(err, new(*HandlerError))
 }
 
 // text formats an error from application code, whose Error method may panic on a nil pointer.

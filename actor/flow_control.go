@@ -146,7 +146,11 @@ func (r *Room) cast(inc Incarnation, t *Type, value []byte, raw json.RawMessage)
 	if r.wait == nil {
 		r.to, r.wait = c, c.slot.sys.buffers.getLarge()
 	}
-	r.wait.s = append(r.wait.s, envelope{Message: Message{t.def, v}.withTrace(t.Trace)})
+	m := Message{t.def, v}
+	if t.def.holdsRefs {
+		m = c.slot.sys.bound(m, true)
+	}
+	r.wait.s = append(r.wait.s, envelope{Message: m.withTrace(t.Trace)})
 	return nil
 }
 

@@ -275,7 +275,7 @@ func (s *System) decode(c *cell, in Incoming, isCall bool) (m Message, err error
 	if err != nil {
 		return m, c.messageError(in.Type, err)
 	}
-	return m.withTrace(in.Trace), nil
+	return s.bound(m, true).withTrace(in.Trace), nil
 }
 
 func (c *cell) messageError(typ string, err error) error {
@@ -323,7 +323,7 @@ func (c *cell) handles(typ string, call bool) (*definition, error) {
 	d := &definition{name: typ, id: -1, call: call, decode: func(raw json.RawMessage) (any, error) { return raw, nil },
 		read: func(b []byte) (any, error) { return wire.JSON(b) }}
 	if known := defined(typ, call); known != nil {
-		d.value, d.read = known.value, known.read
+		d.value, d.read, d.holdsRefs = known.value, known.read, known.holdsRefs
 	}
 	return d, nil
 }

@@ -129,7 +129,7 @@ func (c *cell) finish() {
 		c.callTerminate(reason)
 	}
 	c.mu.Lock()
-	c.awaitBackground()
+	c.cleanUp()
 	rest := c.in
 	c.in = nil
 	m := c.more
@@ -179,7 +179,7 @@ func stackOfPanic() string {
 		case !seen || f.Function == "":
 		case strings.HasPrefix(f.Function, "runtime.") && n == 0: // runtime frames above the panic site
 		case strings.HasSuffix(f.Function, "(*cell).handle"), strings.HasSuffix(f.Function, "(*cell).callInit"),
-			strings.HasSuffix(f.Function, "(*cell).callTerminate"),
+			strings.HasSuffix(f.Function, "(*cell).callTerminate"), strings.HasSuffix(f.Function, "(*cell).callCleanup"),
 			strings.HasSuffix(f.Function, "(*cell).runBackground"):
 			return b.String()
 		default:

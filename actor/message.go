@@ -48,13 +48,16 @@ func (m Message) Append(b []byte) ([]byte, error) {
 	return b, err
 }
 
-// roundTrip encodes and decodes the message, as if it were sent to another node.
-func (m Message) roundTrip() (Message, error) {
+// asReceived returns m as a local recipient gets it. With Options.Encode, that is as if it came from another node.
+func (s *System) asReceived(m Message) (Message, error) {
+	if !s.o.Encode {
+		return s.bound(m, false), nil
+	}
 	b, err := m.Append(nil)
 	if err == nil {
 		m.Value, err = m.def.read(b)
 	}
-	return m, err
+	return s.bound(m, true), err
 }
 
 // definition describes a message type created by DefineCall or DefineCast.
@@ -67,6 +70,8 @@ type definition struct {
 	decode func(json.RawMessage) (any, error)
 	read   func([]byte) (any, error)        // decodes the output of Append
 	reader func() func([]byte) (any, error) // optional; returns a faster read for one goroutine
+
+	holdsRefs, replyHoldsRefs bool // see bind.go
 
 	internal bool   // this package sends it, and recognizes it by the address of its definition
 	trace    string // see withTrace
@@ -100,7 +105,7 @@ func define[Q any](name string, call bool) *definition {
 	}
 	d := &definition{
 		name: name, id: int(definitions.Add(1)) - 1, call: call, value: reflect.TypeFor[Q](), codec: wire.Of(reflect.TypeFor[Q]()),
-		internal: strings.HasPrefix(name, "actor."),
+		internal: strings.HasPrefix(name, "actor."), holdsRefs: holdsRefs(reflect.TypeFor[Q]()),
 		decode: func(raw json.RawMessage) (any, error) {
 			var v Q
 			err := decodeStrict(raw, &v)
@@ -164,7 +169,9 @@ type CallMessage[Q, R any] struct{ def *definition }
 //
 // See the package documentation for the values that can be sent.
 func DefineCall[Q, R any](name string) CallMessage[Q, R] {
-	return CallMessage[Q, R]{define[Q](name, true)}
+	d := define[Q](name, true)
+	d.replyHoldsRefs = holdsRefs(reflect.TypeFor[R]())
+	return CallMessage[Q, R]{d}
 }
 
 // Name returns the name of the message type.
@@ -192,8 +199,8 @@ func (t CallMessage[Q, R]) Call(ctx context.Context, to Ref, q Q) (R, error) {
 	}
 	_, inc := to.Aim()
 	m := Message{t.def, q}.withTrace(injectTrace(ctx))
-	if s.o.Encode {
-		if m, err = m.roundTrip(); err != nil {
+	if s.o.Encode || t.def.holdsRefs {
+		if m, err = s.asReceived(m); err != nil {
 			return none, s.notSent(sl, m, err)
 		}
 	}
@@ -218,6 +225,7 @@ func (t CallMessage[Q, R]) Call(ctx context.Context, to Ref, q Q) (R, error) {
 			if err := wire.Read(v.([]byte), &r); err != nil {
 				return none, &MessageError{Node: s.o.Node, Key: sl.key, Type: t.def.name, Answer: true, Err: err}
 			}
+			s.bindReply(m, &r)
 			return r, nil
 		}
 		r, ok := v.(R)
@@ -263,8 +271,8 @@ func (t CastMessage[Q]) Cast(ctx context.Context, to Ref, q Q) error {
 	}
 	_, inc := to.Aim()
 	m := Message{t.def, q}.withTrace(injectTrace(ctx))
-	if s.o.Encode {
-		if m, err = m.roundTrip(); err != nil {
+	if s.o.Encode || t.def.holdsRefs {
+		if m, err = s.asReceived(m); err != nil {
 			return s.notSent(sl, m, err)
 		}
 	}

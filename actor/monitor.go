@@ -12,6 +12,19 @@ var Down = DefineCast[Exit]("actor.down")
 // incarnation.
 var Up = DefineCast[Ref]("actor.up")
 
+// upNotice and downNotice define the Up and Down that the runtime sends, which no mailbox drops. The same
+// handlers take them, but an application cannot cast them, and so cannot make a mailbox grow with them.
+var upNotice, downNotice = new(*Up.def), new(*Down.def)
+
+// isNotice reports whether e is an Up or a Down from a monitor or a watch.
+func (e envelope) isNotice() bool {
+	def := e.def
+	if def == timed.def {
+		def = e.Value.(*timer).message.def
+	}
+	return def == upNotice || def == downNotice
+}
+
 // monitor is an actor's subscription to another child.
 type monitor struct {
 	by  *cell
@@ -53,8 +66,8 @@ func (c *Context) Watch(child Ref) (cancel func()) {
 		return func() {}
 	}
 	m.then(s.o.Observe(m.key,
-		func(inc Incarnation) { m.send(Up.With(s.slot(m.key).ref(inc))) },
-		func(e Exit) { m.send(Down.With(e)) }))
+		func(inc Incarnation) { m.send(Message{upNotice, s.slot(m.key).ref(inc)}) },
+		func(e Exit) { m.send(Message{downNotice, e}) }))
 	return m.end
 }
 
@@ -96,7 +109,7 @@ func (m *monitor) notify(e Exit) {
 		f()
 	}
 	m.by.disown(m)
-	m.by.sendIn(0, 0, Down.With(e))
+	m.by.sendIn(0, 0, Message{downNotice, e})
 }
 
 // end cancels the monitor.

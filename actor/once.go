@@ -43,5 +43,6 @@ func callOnce[R any](ctx context.Context, sl *slot, inc Incarnation, from sender
 			Err: fmt.Errorf("cannot decode the reply: %w", err),
 		}
 	}
+	s.bindReply(m, &r)
 	return r, nil
 }

@@ -182,6 +182,9 @@ func callRemote[R any](ctx context.Context, s *System, sl *slot, inc Incarnation
 	if errors.Is(err, ErrHere) {
 		return r, true, nil
 	}
+	if err == nil {
+		s.bindReply(m, &r)
+	}
 	return r, false, ended(err)
 }
 

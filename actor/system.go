@@ -252,7 +252,7 @@ func (s *System) Spawn(sp Spec) error {
 		c.slot = &slot{sys: s, key: sp.Key}
 	}
 	if sp.State != nil || sp.Secrets != nil {
-		c.more = &cellExtra{restored: sp.State, secrets: sp.Secrets}
+		c.more = &cellExtra{saved: sp.State, unread: sp.State != nil, secrets: sp.Secrets}
 	}
 	if !sp.ScheduledAt.IsZero() {
 		c.extra().scheduledAt = new(sp.ScheduledAt)

@@ -46,7 +46,7 @@ func (c *cell) sendIn(d, every time.Duration, m Message) (cancel func()) {
 	if m.def.call {
 		panic(fmt.Sprintf("actor: timers can only send casts, but %q is a call", m.def.name))
 	}
-	x := &timer{cell: c, message: m, every: every, next: time.Now().Add(d)}
+	x := &timer{cell: c, message: c.slot.sys.bound(m, false), every: every, next: time.Now().Add(d)}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if !c.own(x) {

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 
 	"github.com/supnode/supnode/internal/api/httpclient"
+	"github.com/supnode/supnode/internal/api/subscription"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -78,7 +79,7 @@ func (c *Client) FollowJSON(
 
 // OnLifecycleEvent calls f for each new event, in order, on a separate goroutine. If the cluster is
 // unreachable, it starts when the cluster returns. Missed events and fatal errors are logged to
-// slog.Default; use [Client.Follow] to handle them. stop waits for f to return, so f must not call it.
+// slog.Default; use [Client.Follow] to handle them. stop waits for f to return, unless a callback calls it.
 func (c *Client) OnLifecycleEvent(f func(supervisor.Event)) (stop func()) {
 	if f == nil {
 		panic("client: OnLifecycleEvent: callback is nil")
@@ -96,7 +97,10 @@ func (c *Client) OnLifecycleEvent(f func(supervisor.Event)) (stop func()) {
 				since, unreachable = c.LastEvent(ctx)
 				return false, nil
 			}
-			err := c.Follow(ctx, since, func(e supervisor.Event) error { f(e); return nil })
+			err := c.Follow(ctx, since, func(e supervisor.Event) error {
+				subscription.Run(func() { f(e) })
+				return nil
+			})
 			if gap, ok := errors.AsType[*supervisor.EventsCompactedError](err); ok {
 				slog.Warn("supnode event subscription missed events", "next", gap.Oldest)
 				since, err = gap.Oldest-1, nil
@@ -109,6 +113,6 @@ func (c *Client) OnLifecycleEvent(f func(supervisor.Event)) (stop func()) {
 	}()
 	return func() {
 		cancel()
-		<-done
+		subscription.Wait(done)
 	}
 }

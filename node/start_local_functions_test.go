@@ -24,6 +24,7 @@ func TestSlowDiskDoesNotFillTheRestartWindow(t *testing.T) {
 	var slowWrites, runs atomic.Int32
 	n := node.StartLocalOnDisk(t, actor.Func("poller", func(ctx context.Context, _ struct{}) error {
 		runs.Add(1)
+		actor.From(ctx).Restored(new(int))
 		for began := time.Now(); time.Since(began) < window*3/2 && ctx.Err() == nil; {
 			slowWrites.Store(1)
 			_ = actor.From(ctx).Checkpoint(1) // it only occupies the disk

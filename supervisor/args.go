@@ -3,14 +3,19 @@ package supervisor
 import (
 	"encoding/json"
 	"fmt"
+
+	"github.com/supnode/supnode/internal/actors/stored"
 )
 
-// Args encodes values as JSON for ChildSpec.Args. An encoding error is reported when the spec is
-// validated.
+// Args encodes values as JSON for ChildSpec.Args. Like a checkpoint, a value must survive the encoding, which a
+// struct with only unexported fields does not, for example. An error is reported when the spec is validated.
 func Args(values ...any) []json.RawMessage {
 	args := make([]json.RawMessage, len(values))
 	for i, v := range values {
 		raw, err := json.Marshal(v)
+		if err == nil {
+			err = stored.VerifyArgument(raw, v)
+		}
 		if err != nil {
 			raw = []byte(noJSON + err.Error())
 		}

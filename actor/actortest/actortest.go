@@ -24,9 +24,9 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/actor"
-	"github.com/supnode/supnode/actor/internal/stored"
 	"github.com/supnode/supnode/internal/actors/actorhost"
 	"github.com/supnode/supnode/internal/actors/alarm"
+	"github.com/supnode/supnode/internal/actors/stored"
 )
 
 // The identity of the actor under test.
@@ -145,6 +145,9 @@ func begin(t testing.TB, b actor.Behavior, o actorhost.Options, from saved, args
 			continue
 		}
 		raw, err := json.Marshal(v)
+		if err == nil {
+			err = stored.VerifyArgument(raw, v)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("cannot encode args[%d] as JSON: %w", i, err)
 		}

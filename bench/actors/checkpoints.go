@@ -28,6 +28,7 @@ var startCheckpoints = actor.DefineCast[checkpointTimer]("bench.startCheckpoints
 func handleCheckpoints(t *actor.Typed[*slot]) {
 	actor.OnCast(t, startCheckpoints, func(c *actor.Context, p *slot, n checkpointTimer) error {
 		if n.First > 0 {
+			c.Restored(new(string)) // that of an earlier incarnation, which Checkpoint would otherwise not replace
 			c.After(n.First, startCheckpoints.With(checkpointTimer{Bytes: n.Bytes, Next: n.Next}))
 			return nil
 		}

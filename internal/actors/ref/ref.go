@@ -9,9 +9,9 @@ import (
 // Ref addresses a child on any node, across restarts and moves. A pinned ref addresses a single
 // incarnation.
 //
-// Refs bound to the same node can be compared with == and used as map keys. A ref that was decoded
-// or created with [To] is unbound: it works inside an actor, must be bound before use elsewhere,
-// and is compared with [Ref.Equal].
+// Refs bound to the same node can be compared with == and used as map keys. That includes those that arrive in
+// a message, an argument or a checkpoint. A ref that the application has decoded, or created with [To], is
+// unbound: it works inside an actor, must be bound before use elsewhere, and is compared with [Ref.Equal].
 type Ref struct {
 	key         Key
 	incarnation Incarnation // 0 = any

@@ -90,6 +90,9 @@ func DecodeVersion(encoded []byte, saved int, state any) error {
 	if v = v.Elem(); v.Kind() == reflect.Pointer && v.IsNil() && string(encoded) != "null" {
 		v.Set(reflect.New(v.Type().Elem())) // so that its methods can be called
 	}
+	if err := CheckMethods(state); err != nil {
+		return err
+	}
 	known := versionOf(state)
 	if saved > known {
 		return fmt.Errorf("it has state version %d, and this program reads up to version %d", saved, known)
@@ -100,6 +103,7 @@ func DecodeVersion(encoded []byte, saved int, state any) error {
 		}
 		return nil
 	}
+	clearMerged(v, encoded, false)
 	if err := json.Unmarshal(encoded, state); err != nil {
 		return err
 	}

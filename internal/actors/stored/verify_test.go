@@ -20,7 +20,7 @@ func verify(t testing.TB, state any) error {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Verify(Wrap(state, b), state)
+	return Verify(Wrap(state, b), state, Defaults{})
 }
 
 func TestVerifyRejectsStateThatWouldChange(t *testing.T) {
@@ -93,5 +93,27 @@ func BenchmarkVerify(b *testing.B) {
 	}
 	for b.Loop() {
 		verify(b, state)
+	}
+}
+
+// writeOnly can be encoded as a string, which the receiver of an argument may decode as one.
+type writeOnly struct{ n int }
+
+func (w writeOnly) MarshalText() ([]byte, error) { return fmt.Append(nil, w.n), nil }
+
+func TestVerifyArgument(t *testing.T) {
+	type hidden struct{ port int }
+	for _, c := range []struct {
+		arg      any
+		rejected bool
+	}{
+		{hidden{1}, true}, {map[string]any{"a": []any{hidden{1}}}, true}, {box[any]{1}, true}, {"\xff", true},
+		{map[string]any{"port": 8080, "b": box[int]{1}}, false}, {writeOnly{1}, false}, {json.RawMessage(`{"a": 1}`), false},
+		{nil, false}, {time.Second, false},
+	} {
+		encoded, _ := json.Marshal(c.arg)
+		if err := VerifyArgument(encoded, c.arg); (err != nil) != c.rejected {
+			t.Errorf("VerifyArgument(%#v) = %v, want rejected = %t", c.arg, err, c.rejected)
+		}
 	}
 }

@@ -1,0 +1,69 @@
+package actor_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/test/virtualtime"
+)
+
+func TestCleanupRunsAtEveryEndAndCannotSave(t *testing.T) {
+	for how, end := range map[string]func(*rig, actor.Ref){
+		"stop":       func(r *rig, w actor.Ref) { r.s.Stop(w.Key(), 1, time.Minute) },
+		"lost lease": func(r *rig, _ actor.Ref) { r.s.KillAll("node lease expired") },
+		"panic":      func(r *rig, w actor.Ref) { _ = r.within(w, func(*actor.Context) error { panic("a bug") }) },
+		"Goexit":     func(r *rig, w actor.Ref) { _ = r.within(w, func(*actor.Context) error { goexit(); return nil }) },
+	} {
+		virtualtime.Test(t, func(t *testing.T) {
+			r := newRig(t, withStore)
+			w := r.spawn("w", 1)
+			var order []string
+			wantErr(t, r.within(w, func(c *actor.Context) error {
+				c.Cleanup(func() {
+					order = append(order, "first")
+					wantErr(t, c.Checkpoint(1), actor.ErrStale)
+				})
+				c.Cleanup(func() { order = append(order, "second"); panic("the others still run") })
+				c.Go(func(ctx context.Context) error {
+					<-ctx.Done()
+					time.Sleep(time.Millisecond)
+					order = append(order, "goroutine")
+					return nil
+				})
+				return nil
+			}), nil)
+			end(r, w)
+			r.exit("w", 1)
+			want(t, "the order after a "+how, fmt.Sprint(order), "[goroutine second first]")
+		})
+	}
+}
+
+func TestCleanupRunsAfterAFailedInit(t *testing.T) {
+	r, closed := newRig(t), false
+	r.registry.Register(actor.New("failing", func(c *actor.Context, _ struct{}) (int, error) {
+		c.Cleanup(func() { closed = true })
+		return 0, errors.New("no such table")
+	}))
+	wantErr(t, r.s.Spawn(actor.Spec{Key: key("w"), Incarnation: 1, Behavior: "failing"}), nil)
+	r.exit("w", 1)
+	want(t, "closed", closed, true)
+}
+
+func TestCleanupInterruptsTheGoroutineOfAKilledActor(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		r, connection := newRig(t), make(chan struct{})
+		wantErr(t, r.within(r.spawn("w", 1), func(c *actor.Context) error {
+			c.Cleanup(func() { close(connection) })
+			c.Go(func(context.Context) error { <-connection; return nil })
+			return nil
+		}), nil)
+		r.s.Kill(key("w"), 1)
+		r.exit("w", 1)
+		want(t, "notifications", fmt.Sprint(r.all()), "[started w 1 ended w 1 killed]")
+	})
+}

@@ -1,0 +1,173 @@
+package actor_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/actors/wire"
+)
+
+// resume starts the child w with a checkpoint, and with an init timeout as on a node.
+func (r *rig) resume(checkpoint string) actor.Ref {
+	spec := r.spec("w", 1)
+	spec.State, spec.InitTimeout = []byte(checkpoint), time.Hour
+	wantErr(r.t, r.s.Spawn(spec), nil)
+	r.wait("started w 1")
+	return r.s.Ref("s", "w")
+}
+
+// within runs f in a handler of an actor, and returns the error of the call.
+func (r *rig) within(ref actor.Ref, f func(c *actor.Context) error) error {
+	_, err := r.run(ref, func(c *actor.Context, _ *state) (int, error) { return 0, f(c) })
+	return err
+}
+
+func wantErrText(t *testing.T, err error, text string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), text) {
+		t.Errorf("error %v, want one that contains %q", err, text)
+	}
+}
+
+func TestRestoredGivesTheLastCheckpointAtAnyTime(t *testing.T) {
+	r := newRig(t, withStore)
+	wantErr(t, r.within(r.resume(`{"n":100}`), func(c *actor.Context) error {
+		var s exported
+		want(t, "Restored after init", c.Restored(&s), true)
+		want(t, "its value", s.N, 100)
+		for _, saved := range []int{101, 0} {
+			s.N = saved
+			wantErr(t, c.Checkpoint(&s), nil)
+			s.N = 7
+			c.Restored(&s)
+			want(t, "the value after a checkpoint and an unsaved change", s.N, saved)
+		}
+		return nil
+	}), nil)
+}
+
+func TestCheckpointDoesNotReplaceAnUnreadOne(t *testing.T) {
+	r := newRig(t, withStore)
+	wantErrText(t, r.within(r.resume(`{"n":100}`), func(c *actor.Context) error { return c.Checkpoint(exported{1}) }), "Restored")
+}
+
+func TestRestoredReplacesTheMapsAndSlicesOfTheDefaults(t *testing.T) {
+	type account struct {
+		Tags  map[string]int
+		Items []exported
+		Added int
+	}
+	shared := map[string]int{"deleted": 1}
+	got := account{Tags: shared, Items: []exported{{5}}, Added: 3}
+	r := newRig(t, withStore)
+	wantErr(t, r.within(r.resume(`{"Tags":{"kept":2},"Items":[{}]}`), func(c *actor.Context) error {
+		c.Restored(&got)
+		return c.Checkpoint(got)
+	}), nil)
+	if diff := cmp.Diff(account{Tags: map[string]int{"kept": 2}, Items: []exported{{}}, Added: 3}, got); diff != "" {
+		t.Errorf("Restored over defaults (-want +got):\n%s", diff)
+	}
+	want(t, "the map of the defaults", fmt.Sprint(shared), "map[deleted:1]")
+}
+
+func TestCheckpointRefusesStateThatADefaultWouldReplace(t *testing.T) {
+	type account struct {
+		Credit  int            `json:",omitempty"`
+		Limit   *int           `json:",omitempty"`
+		Tags    map[string]int `json:",omitempty"`
+		Expires time.Time      `json:",omitzero"`
+		Plain   int
+	}
+	for field, change := range map[string]func(*account){
+		"":        func(a *account) { a.Plain = 0 },
+		"Credit":  func(a *account) { a.Credit = 0 },
+		"Limit":   func(a *account) { a.Limit = nil },
+		"Tags":    func(a *account) { clear(a.Tags) },
+		"Expires": func(a *account) { a.Expires = time.Time{} },
+	} {
+		r := newRig(t, withStore)
+		err := r.within(r.spawn("w", 1), func(c *actor.Context) error {
+			a := &account{100, new(5), map[string]int{"new": 1}, time.Now(), 1}
+			c.Restored(a)
+			change(a)
+			return c.Checkpoint(a)
+		})
+		if field == "" {
+			wantErr(t, err, nil)
+		} else {
+			wantErrText(t, err, "state."+field+" would change to the default")
+		}
+	}
+}
+
+type (
+	migratesCopy  exported
+	migratesBytes exported
+	wideVersion   exported
+)
+
+func (migratesCopy) StateVersion() int                       { return 1 }
+func (migratesCopy) MigrateState(int, json.RawMessage) error { return nil }
+func (migratesBytes) StateVersion() int                      { return 1 }
+func (*migratesBytes) MigrateState(int, []byte) error        { return nil }
+func (wideVersion) StateVersion() int64                      { return 1 }
+
+func TestMisdeclaredMigrationIsAnError(t *testing.T) {
+	for text, s := range map[string]any{
+		"value receiver":                        &migratesCopy{},
+		"MigrateState with the wrong signature": &migratesBytes{},
+		"StateVersion with the wrong signature": &wideVersion{},
+	} {
+		r := newRig(t, withStore)
+		wantErrText(t, r.within(r.spawn("new", 1), func(c *actor.Context) error { return c.Checkpoint(s) }), text)
+		_ = r.within(r.resume(`{"n":7}`), func(c *actor.Context) error { c.Restored(s); return nil }) // the exit has the reason
+		if e := r.exit("w", 1); !e.Unfit || !strings.Contains(e.Detail, text) {
+			t.Errorf("Restored(%T) ended in %#v, want a refusal that contains %q", s, e, text)
+		}
+	}
+}
+
+func TestRefsAreEqualHoweverTheyArrive(t *testing.T) {
+	type topic struct {
+		First  actor.Ref
+		ByName map[string][]*actor.Ref
+	}
+	received := make(chan topic, 1)
+	subscribe := actor.DefineCast[topic]("test.subscribe")
+	b := actor.New("topic", func(_ *actor.Context, arg topic) (int, error) { received <- arg; return 0, nil })
+	actor.OnCast(b, subscribe, func(_ *actor.Context, _ int, m topic) error { received <- m; return nil })
+	r := newRig(t, withStore)
+	r.registry.Register(b)
+	fresh, to := r.s.Ref("s", "reader"), r.s.Ref("s", "topic")
+	sent := topic{actor.RefTo("s", "reader"), map[string][]*actor.Ref{"a": {&fresh}}}
+	check := func(how string, got topic) {
+		t.Helper()
+		want(t, "a ref from "+how, got.First, fresh)
+		want(t, "a nested ref from "+how, *got.ByName["a"][0], fresh)
+	}
+	spec := r.spec("topic", 1, sent)
+	spec.Behavior = "topic"
+	wantErr(t, r.s.Spawn(spec), nil)
+	check("an argument", <-received)
+	r.wait("started topic 1")
+
+	wantErr(t, subscribe.Cast(r.bounded(), to, sent), nil)
+	check("a local message", <-received)
+	encoded, err := wire.AppendAny(nil, sent)
+	wantErr(t, err, nil)
+	wantErr(t, r.s.CastJSON(to, actor.Incoming{Type: subscribe.Name(), Wire: encoded}), nil)
+	check("a relayed message", <-received)
+	room := r.s.Room(to.Key(), func() {})
+	wantErr(t, room.Cast(0, actor.TypeOf(subscribe.Name()), encoded, nil), nil)
+	room.Post()
+	check("another node", <-received)
+
+	var saved topic
+	wantErr(t, r.within(r.resume(string(spec.Args[0])), func(c *actor.Context) error { c.Restored(&saved); return nil }), nil)
+	check("a checkpoint", saved)
+}
