@@ -2,7 +2,7 @@ package main
 
 import "github.com/supnode/supnode/test/jepsen-lite/cluster"
 
-var lastRelease = cluster.Releases[len(cluster.Releases)-1]
+var lastRelease = cluster.LastRelease
 
 // metrics lists all rows in initialization order, so a row must refer only to earlier variables.
 var metrics []*metric

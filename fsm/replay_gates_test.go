@@ -26,7 +26,7 @@ var gateHook *func(gate string, f feature.Feature) feature.Feature
 
 // hookSources are the files that the instrumented build adds.
 var hookSources = map[string]string{
-	"../internal/feature/hook.go": `package feature
+	"../internal/format/feature/hook.go": `package feature
 		var Hook = func(_ string, f Feature) Feature { return f }`,
 	"hook_test.go": `package fsm
 		import "github.com/supnode/supnode/internal/format/feature"

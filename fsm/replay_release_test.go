@@ -34,7 +34,7 @@ type releasedCode struct {
 
 // openLastRelease builds the recorder and generates its logs, unless the user's cache has them.
 func openLastRelease(t *testing.T) *releasedCode {
-	c := &releasedCode{Release: cluster.Releases[len(cluster.Releases)-1], t: t}
+	c := &releasedCode{Release: cluster.LastRelease, t: t}
 	c.dir = c.cacheDir()
 	if _, err := os.Stat(c.dir); err == nil {
 		return c

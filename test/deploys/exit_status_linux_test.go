@@ -11,7 +11,6 @@ import (
 
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/harness"
-	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/machine"
 )
 
@@ -58,7 +57,7 @@ func writeStatusManifests(c *harness.Cluster, app, script string) {
 	}
 	const idle = "exec sleep 1000"
 	web := child("web", idle, "count: 1")
-	// With jitter, four crashes could fall within 5 s, which ends a first start in 0.7.
+	// Without jitter, the crashes fall at the same times in every run.
 	const backoff = "backoff: {initial: 1s, max: 2s, jitter: 0}"
 	worker := child("worker", script, backoff) // the rollout itself would revert a replica that crashes
 	migration := child("migration", "sleep 14; touch APP.migrated; "+idle, "ready: {after: 16s}")
@@ -70,28 +69,17 @@ func writeStatusManifests(c *harness.Cluster, app, script string) {
 	write("other", app+"-other", web)
 }
 
-// TestExitStatuses requires every cell of the current version to be right. Earlier releases must be right for healthy
-// workers, which checks the test itself. With -update, it records the tables in testdata/statuses.
+// TestExitStatuses requires every cell to be right. With -update, it records the table in testdata/statuses.
 func TestExitStatuses(t *testing.T) {
 	machine.SkipUnlessRelease(t)
-	for _, version := range []string{current, "91a0e387", "bef91411"} {
-		t.Run(version, func(t *testing.T) {
-			supnode := *binary
-			if supnode == "" && version != current {
-				var err error
-				supnode, err = cluster.Release{Commit: version}.Build(t.TempDir())
-				expect.NoError(t, err)
-			}
-			c := harness.Start(t, harness.Config{Nodes: 1, Binary: supnode, Timing: harness.Lease(2*time.Second, time.Minute)})
-			got, order := runStatusCells(c, version)
-			if expect.Updating() {
-				c.Must(got.write(tablePath("statuses/"+version), order))
-			}
-		})
+	c := harness.Start(t, harness.Config{Nodes: 1, Binary: *binary, Timing: harness.Lease(2*time.Second, time.Minute)})
+	got, order := runStatusCells(c)
+	if expect.Updating() {
+		c.Must(got.write(tablePath("statuses/"+current), order))
 	}
 }
 
-func runStatusCells(c *harness.Cluster, version string) (got table, order []string) {
+func runStatusCells(c *harness.Cluster) (got table, order []string) {
 	got = table{}
 	var mu sync.Mutex
 	var cells sync.WaitGroup
@@ -106,7 +94,7 @@ func runStatusCells(c *harness.Cluster, version string) (got table, order []stri
 			}
 			cells.Go(func() {
 				status, printed := runStatusCell(c, app, r.setup, r.request)
-				if status != want && (version == current || worker.name == "healthy") {
+				if status != want {
 					c.Errorf("%s: got status %d, want %d\n%s", cell, status, want, printed)
 				}
 				mu.Lock()

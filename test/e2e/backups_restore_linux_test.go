@@ -3,12 +3,10 @@
 package e2e
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/machine"
 )
 
@@ -106,52 +104,24 @@ children:
     ready: {command: [%[1]s/pg_isready]}
     stop_signal: SIGINT
     stop_signal_to: main
-  - {id: web, command: /bin/sleep, args: [1000], dir: "${VOLUME:uploads}", volumes: [uploads, thumbnails]}
 `
 
-func TestBackupsOfFormat6AreRestoredOrRefused(t *testing.T) {
-	machine.SkipUnlessRelease(t) // it compiles an earlier release
+func TestPostgresInASubdirectoryIsRestored(t *testing.T) {
+	machine.SkipUnlessRelease(t) // other tests restore Debian's PostgreSQL
 	t.Parallel()
 	manifest := fmt.Sprintf(subdirectoryManifest, postgresBin(t), freePort())
-	release := cluster.Releases[5]
-	old, err := machine.BuildOnce(release.Commit, release.Build)
-	if errors.Is(err, cluster.ErrNoHistory) {
-		t.Skip(err)
-	}
 	h := newBackupHosts(t, 1, debianRestic, databaseUser)
-	h.Must(err)
-	for _, name := range h.Names() {
-		h.Node(name).Binary = old
-	}
 	sql := func(statement string) string {
 		return inChild("db", `PGPASSWORD=sesame psql -U shop -d postgres -Atc "`+strings.ReplaceAll(statement, "'", `'\''`)+`"`)
 	}
-	const apply, restore = "supnode apply --watch 0 shop.yaml", "supnode volumes restore --yes "
 	h.StartNodes(h.Names()...)
-	h.Write("shop.yaml", manifest+`backups: {pgdata: {command: [/bin/sh, -c, "PGPASSWORD=sesame pg_basebackup -U shop -c fast -Ft -X fetch -D -"]}}`)
-	h.Run(apply + "; " + sql("create table orders as select 4711") + "; " + inChild("web", "echo cat > a"))
-	h.setUp()
-	first := h.history("shop/uploads")[0].ID
-
 	h.Write("shop.yaml", manifest+"backups: {pgdata: postgres}")
-	for _, names := range [][]string{{"n1", "n2"}, {"n3"}} { // at first, the node of the volumes has the old release
-		for _, name := range names {
-			h.Kill(name)
-			h.Node(name).Binary = ""
-			h.StartNodes(name)
-		}
-		h.Await(inChild("web", "rm -f a; touch b"))
-		h.Await(sql("table orders"), "4711")
-		h.Run(restore+"shop/uploads --at "+first+"; "+inChild("web", "cat a"), "cat")
-		h.Refuses(apply, "supnode cluster upgrade")
-	}
-	h.Refuses(restore+"shop/pgdata --node n2", "does not match the layout", "pg/PG_VERSION")
-	h.Await("supnode cluster upgrade")
-	h.Run("supnode backups run shop/pgdata", "does not match the volume's layout")
+	h.Run("supnode apply --watch 0 shop.yaml; " + sql("create table orders as select 4711"))
+	h.setUp()
 
-	h.Run(apply + "; supnode backups run shop/pgdata; " + sql("drop table orders"))
+	h.Run("supnode backups run shop/pgdata; " + sql("drop table orders"))
 	h.Run(sql("select count(*) || ' slots' from pg_replication_slots"), "0 slots")
 	h.Run(inChild("db", "mkdir space") + "; " + sql("create tablespace space location '$PWD/space'"))
 	h.Refuses("supnode backups run shop/pgdata", "has tablespaces")
-	h.Run(restore+"shop/pgdata; "+sql("table orders"), "4711")
+	h.Run("supnode volumes restore --yes shop/pgdata; "+sql("table orders"), "4711")
 }

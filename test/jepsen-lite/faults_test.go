@@ -79,7 +79,7 @@ func TestMembershipChanges(t *testing.T) {
 func TestRollingUpgrade(t *testing.T) {
 	machine.SkipUnlessTiming(t)
 	var err error
-	if programs.Released, err = cluster.BuildReleased(programs.Dir); errors.Is(err, cluster.ErrNoHistory) {
+	if programs.Released, err = cluster.LastRelease.Build(programs.Dir); errors.Is(err, cluster.ErrNoHistory) {
 		t.Skip(err)
 	}
 	expect.NoError(t, err)

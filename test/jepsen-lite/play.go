@@ -93,7 +93,7 @@ func (r *runner) findReleased() (err error) {
 		r.programs.Released, err = filepath.EvalSymlinks(r.released)
 	default:
 		r.screen.printf("building the released version")
-		r.programs.Released, err = cluster.BuildReleased(r.programs.Dir)
+		r.programs.Released, err = cluster.LastRelease.Build(r.programs.Dir)
 		if errors.Is(err, cluster.ErrNoHistory) && !r.named {
 			r.screen.printf("skipping upgrade: %v; pass a binary with --released", err)
 			r.page.Unplayed = append(r.page.Unplayed, "upgrade")

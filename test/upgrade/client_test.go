@@ -15,8 +15,8 @@ import (
 	"github.com/supnode/supnode/test/mockapi"
 )
 
-// strictObjects uses every field of the objects that released clients decode strictly.
-const strictObjects = `name: shop
+// nestedObjects uses every field of the objects in a spec that have their own decoders.
+const nestedObjects = `name: shop
 selector: spread
 restart_intensity: {exceeded: wait}
 backups:
@@ -34,9 +34,8 @@ children:
 
 func TestLastReleaseOperatesACurrentCluster(t *testing.T) {
 	t.Parallel()
-	last := cluster.Releases[len(cluster.Releases)-1]
-	released := buildReleased(t, last)
-	c := one(t, machine.Program(t, "cmd/supnode"), last)
+	released := buildReleased(t)
+	c := one(t, machine.Program(t, "cmd/supnode"), cluster.LastRelease.Format)
 	ctx := deadline(t)
 	c.Must(c.Start(ctx))
 	shellFor := func(addr string) *harness.Shell {
@@ -46,7 +45,7 @@ func TestLastReleaseOperatesACurrentCluster(t *testing.T) {
 	c.Must(err)
 	backend := machine.Addr()
 	_, port, _ := net.SplitHostPort(backend)
-	manifest := fmt.Sprintf(strictObjects, self, serveEnv, backend, machine.Addr(), port)
+	manifest := fmt.Sprintf(nestedObjects, self, serveEnv, backend, machine.Addr(), port)
 	shell := shellFor("http://" + c.Node("n1").Admin)
 	shell.CLI("apply", c.Write("shop.yaml", manifest))
 	for _, line := range []string{"ps", "status", "show shop", "show shop/web", "sup export shop", "history shop", "events"} {

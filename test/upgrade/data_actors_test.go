@@ -42,10 +42,10 @@ children:
     supervisor: {strategy: simple_one_for_one, child_template: {behavior: account}}
 `
 
-func buildReleasedBank(t *testing.T, r cluster.Release) string {
+func buildReleasedBank(t *testing.T) string {
 	t.Helper()
 	source := t.TempDir()
-	expect.NoError(t, r.Extract(source))
+	expect.NoError(t, cluster.LastRelease.Extract(source))
 	path := filepath.Join(source, "bank")
 	build := machine.Build("./"+bankProgram, path, "-trimpath")
 	build.Dir = source

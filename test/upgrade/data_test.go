@@ -18,7 +18,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"testing/fstest"
 
@@ -30,8 +29,9 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-// fixture is the data directory of a server that ran the release and was killed.
-func fixture(r cluster.Release) string { return fmt.Sprintf("testdata/data_dir.v%d.tar.gz", r.Format) }
+// fixture is the data directory of a server that wrote the given format and was killed. See
+// testdata/README.md.
+func fixture(version int) string { return fmt.Sprintf("testdata/data_dir.v%d.tar.gz", version) }
 
 // tree uses features of format 2.
 const tree = `{"name": "app", "restart_intensity": {"exceeded": "wait"}, "children": [
@@ -90,69 +90,83 @@ func sleeper(id string) map[string]any {
 	return c
 }
 
-// A released version's data opens whole, can be upgraded, and its backups stay readable (E1).
+// The data of every released format opens whole and can be upgraded, and its backups stay readable (E1).
+// With -update, the last release writes the fixture of its format, unless that exists.
 func TestReleasedDataOpens(t *testing.T) {
-	// The releases of one format share a fixture, and so a node ID. Two nodes with one ID kill each other's processes
-	// as leftovers, so they take turns.
-	var turns [format.Version + 1]sync.Mutex
-	eachRelease(t, func(t *testing.T, r cluster.Release) {
-		turns[r.Format].Lock()
-		t.Cleanup(turns[r.Format].Unlock)
-		testReleasedData(t, r)
-	})
+	t.Parallel()
+	for version := 1; version <= cluster.LastRelease.Format; version++ {
+		t.Run(fmt.Sprint("v", version), func(t *testing.T) {
+			t.Parallel()
+			testReleasedData(t, version)
+		})
+	}
 }
 
-func testReleasedData(t *testing.T, r cluster.Release) {
-	if expect.Updating() {
-		writeFixture(t, r)
+// A format begins only after the previous one was released, so this also notices a release that was
+// never recorded.
+func TestEveryReleasedFormatHasAFixture(t *testing.T) {
+	if recorded := cluster.LastRelease.Format; recorded < format.Version-1 {
+		t.Errorf("cluster.LastRelease has format %d, but format %d has begun; record the release", recorded, format.Version)
+	}
+	for version := 1; version <= cluster.LastRelease.Format; version++ {
+		if _, err := os.Stat(fixture(version)); err != nil {
+			t.Errorf("format %d has no fixture: %v", version, err)
+		}
+	}
+}
+
+func testReleasedData(t *testing.T, version int) {
+	_, missing := os.Stat(fixture(version))
+	if expect.Updating() && missing != nil && version == cluster.LastRelease.Format {
+		writeFixture(t)
 	}
 	program := "cmd/supnode"
-	if r.Format >= 7 {
+	if version >= 7 {
 		program = bankProgram
 	}
-	c := one(t, machine.Program(t, program), r)
+	c := one(t, machine.Program(t, program), version)
 	ctx := deadline(t)
 	n := c.Node("n1")
-	unpack(t, fixture(r), c)
-	shell, client := asAdmin(c, r)
+	unpack(t, fixture(version), c)
+	shell, client := asAdmin(c, version)
 	defer client.Close()
 	supnode := shell.CLI
 	supnode("node", "adopt", n.Data) // it was copied to another disk
 	expect.NoError(t, c.Start(ctx))
-	if r.Format > 1 { // older fixtures store the default lease
+	if version > 1 { // older fixtures store the default lease
 		supnode("cluster", "set", "lease_ttl="+machine.Lease.String())
 	}
-	checkFixture(ctx, t, c, r, 2)
+	checkFixture(ctx, t, c, version, 2)
 
 	backup := filepath.Join(t.TempDir(), "backup")
 	supnode("snapshot", "save", backup)
 	supnode("cluster", "upgrade")
 	shell.Run("supnode cluster show -o json", fmt.Sprintf(`"version": %d`, format.Version))
-	checkFixture(ctx, t, c, r, 2)
+	checkFixture(ctx, t, c, version, 2)
 
 	// The next start reads entries of both formats.
 	expect.NoError(t, n.Kill())
 	_, _ = n.Wait(ctx) // it reports the kill
 	expect.NoError(t, c.Start(ctx))
-	checkFixture(ctx, t, c, r, 3)
+	checkFixture(ctx, t, c, version, 3)
 
-	if is := supnode("snapshot", "inspect", backup); !strings.Contains(is, fmt.Sprint("version      ", r.Format)) {
+	if is := supnode("snapshot", "inspect", backup); !strings.Contains(is, fmt.Sprint("version      ", version)) {
 		t.Errorf("the backup from before the upgrade:\n%s", is)
 	}
 	expect.NoError(t, client.StartSupervisor(ctx, map[string]any{"name": "new", "stop_order": "together", "children": []any{sleeper("w")}}, "new"))
-	if r.Format >= 7 {
+	if version >= 7 {
 		resumeActors(ctx, c, shell)
 		restoreBackup(c, shell)
 	}
-	if r.Format >= 8 {
+	if version >= 8 {
 		restoreRetainedKey(ctx, c, shell)
 	}
 }
 
-// asAdmin returns a shell and a client that have the admin token of the release's fixture, if it has one.
-func asAdmin(c *harness.Cluster, r cluster.Release) (*harness.Shell, *cluster.Client) {
+// asAdmin returns a shell and a client that have the admin token of the format's fixture, if it has one.
+func asAdmin(c *harness.Cluster, version int) (*harness.Shell, *cluster.Client) {
 	client := c.Client()
-	if r.Format >= 7 {
+	if version >= 7 {
 		client.Token = adminToken
 	}
 	env := []string{"BINARY=" + c.Binary, "SUPNODE_ADDR=http://" + c.Node("n1").Admin, "SUPNODE_TOKEN=" + client.Token}
@@ -160,9 +174,9 @@ func asAdmin(c *harness.Cluster, r cluster.Release) (*harness.Shell, *cluster.Cl
 }
 
 // checkFixture checks everything that writeFixture stored. starts is how often the node has started.
-func checkFixture(ctx context.Context, t *testing.T, c *harness.Cluster, r cluster.Release, starts int) {
+func checkFixture(ctx context.Context, t *testing.T, c *harness.Cluster, version int, starts int) {
 	t.Helper()
-	shell, client := asAdmin(c, r)
+	shell, client := asAdmin(c, version)
 	defer client.Close()
 	supnode := shell.CLI
 	await.Nil(t, "the children to restart", func() error {
@@ -194,7 +208,7 @@ func checkFixture(ctx context.Context, t *testing.T, c *harness.Cluster, r clust
 			t.Errorf("retry of a request that the release executed: %v", err)
 		}
 	}
-	if r.Format >= 2 {
+	if version >= 2 {
 		for command, want := range map[string]string{
 			"children checkpoint get app/tier/w.1": "offset 42", "children show app/tier/w.2": "stopped", "names list": "primary",
 		} {
@@ -203,9 +217,9 @@ func checkFixture(ctx context.Context, t *testing.T, c *harness.Cluster, r clust
 			}
 		}
 	}
-	if r.Format >= 3 {
+	if version >= 3 {
 		revision := "create"
-		if r.Format == 3 { // later formats record no revision for scaling
+		if version == 3 { // later formats record no revision for scaling
 			revision = "start w.2"
 		}
 		for command, want := range map[string]string{"schedules history cron/report": "succeeded", "sup history cron": revision, "ps cron": "w.2"} {
@@ -214,44 +228,40 @@ func checkFixture(ctx context.Context, t *testing.T, c *harness.Cluster, r clust
 			}
 		}
 	}
-	if r.Format >= 4 {
+	if version >= 4 {
 		shell.Await("supnode logs site/web", "from the bundle hunter2")
 	}
-	if r.Format >= 5 {
+	if version >= 5 {
 		shell.Await("supnode logs store/db", "start"+strings.Repeat(" start", starts-1))
 	}
-	if r.Format >= 6 {
+	if version >= 6 {
 		shell.Await("supnode logs expanded/app", "postgres://app:hunter2@db")
 		shell.Run("supnode notify show", "http://127.0.0.1")
 	}
-	if r.Format >= 7 {
+	if version >= 7 {
 		checkMessages(shell)
 		checkBackups(shell)
 		checkTokens(shell)
 	}
-	if r.Format >= 8 {
+	if version >= 8 {
 		checkRetainedKey(shell)
 	}
-	if r.Format >= 9 {
+	if version >= 9 {
 		checkPortal(shell)
 	}
-	if r.Format >= 10 {
+	if version >= 10 {
 		checkScheduledBehavior(shell)
 	}
 }
 
-func writeFixture(t *testing.T, r cluster.Release) {
-	build := buildReleased
-	if r.Format >= 7 {
-		build = buildReleasedBank
-	}
-	c := one(t, build(t, r), r)
-	if r.Format >= 7 {
-		configureTokensFile(c)
-	}
+// writeFixture lets the last release store the features of every format.
+func writeFixture(t *testing.T) {
+	version := cluster.LastRelease.Format
+	c := one(t, buildReleasedBank(t), version)
+	configureTokensFile(c)
 	ctx := deadline(t)
 	expect.NoError(t, c.Start(ctx))
-	shell, client := asAdmin(c, r)
+	shell, client := asAdmin(c, version)
 	defer client.Close()
 	for _, m := range manifests {
 		expect.NoError(t, client.StartSupervisor(ctx, m, m["name"].(string)))
@@ -261,60 +271,48 @@ func writeFixture(t *testing.T, r cluster.Release) {
 		expect.NoError(t, err)
 	}
 	expect.NoError(t, client.StopSupervisor(ctx, "ended", ""))
-	if r.Format >= 2 {
-		expect.NoError(t, client.StartSupervisor(ctx, json.RawMessage(tree), "app"))
-		state := filepath.Join(t.TempDir(), "state")
-		expect.NoError(t, os.WriteFile(state, []byte("offset 42"), 0o600))
-		shell.CLI("children", "checkpoint", "put", "app/tier/w.1", state)
-		shell.CLI("children", "stop", "app/tier/w.2")
-	}
-	if r.Format >= 3 {
-		expect.NoError(t, client.StartSupervisor(ctx, json.RawMessage(scheduled), "cron"))
-		shell.CLI("schedules", "run", "cron/report")
-		await.Nil(t, "the run to finish", func() error {
-			if runs := shell.CLI("schedules", "history", "cron/report"); !strings.Contains(runs, "succeeded") {
-				return errors.New(runs)
-			}
-			return nil
-		})
-		shell.CLI("scale", "cron/w", "2")
-	}
-	if r.Format >= 4 {
-		dir := t.TempDir()
-		expect.NoError(t, os.CopyFS(dir, fstest.MapFS{"site.yaml": {Data: []byte(delivered)}, "dist/page": {Data: []byte("from the bundle")}}))
-		_, err := client.Do(ctx, http.MethodPut, "/v1/secrets/db", nil, []byte("hunter2"), nil, "")
-		expect.NoError(t, err)
-		shell.CLI("apply", filepath.Join(dir, "site.yaml"))
-	}
-	if r.Format >= 5 {
-		manifest := filepath.Join(t.TempDir(), "store.yaml")
-		expect.NoError(t, os.WriteFile(manifest, []byte(stateful), 0o600))
-		shell.CLI("apply", manifest)
-		shell.Await("supnode logs store/db", "start")
-	}
-	if r.Format >= 6 {
-		manifest := filepath.Join(t.TempDir(), "expanded.yaml")
-		expect.NoError(t, os.WriteFile(manifest, []byte(expanded), 0o600))
-		shell.CLI("apply", manifest)
-		webhook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-		defer webhook.Close()
-		shell.CLI("notify", "set", webhook.URL)
-	}
-	if r.Format >= 7 {
-		writeActors(ctx, c, shell)
-		writeBackups(shell)
-		writeTokens(shell)
-	}
-	if r.Format >= 8 {
-		writeRetainedKey(ctx, c, shell)
-	}
-	if r.Format >= 9 {
-		writePortal(ctx, c, shell, client)
-	}
-	if r.Format >= 10 {
-		writeScheduledBehavior(c, shell)
-	}
+
+	expect.NoError(t, client.StartSupervisor(ctx, json.RawMessage(tree), "app"))
+	state := filepath.Join(t.TempDir(), "state")
+	expect.NoError(t, os.WriteFile(state, []byte("offset 42"), 0o600))
+	shell.CLI("children", "checkpoint", "put", "app/tier/w.1", state)
+	shell.CLI("children", "stop", "app/tier/w.2")
+
+	expect.NoError(t, client.StartSupervisor(ctx, json.RawMessage(scheduled), "cron"))
+	shell.CLI("schedules", "run", "cron/report")
+	await.Nil(t, "the run to finish", func() error {
+		if runs := shell.CLI("schedules", "history", "cron/report"); !strings.Contains(runs, "succeeded") {
+			return errors.New(runs)
+		}
+		return nil
+	})
+	shell.CLI("scale", "cron/w", "2")
+
+	dir := t.TempDir()
+	expect.NoError(t, os.CopyFS(dir, fstest.MapFS{"site.yaml": {Data: []byte(delivered)}, "dist/page": {Data: []byte("from the bundle")}}))
+	_, err := client.Do(ctx, http.MethodPut, "/v1/secrets/db", nil, []byte("hunter2"), nil, "")
+	expect.NoError(t, err)
+	shell.CLI("apply", filepath.Join(dir, "site.yaml"))
+
+	shell.CLI("apply", c.Write("store.yaml", stateful))
+	shell.Await("supnode logs store/db", "start")
+
+	shell.CLI("apply", c.Write("expanded.yaml", expanded))
+	webhook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer webhook.Close()
+	shell.CLI("notify", "set", webhook.URL)
+
+	writeActors(ctx, c, shell)
+	writeBackups(shell)
+	writeTokens(shell)
+	writeRetainedKey(ctx, c, shell)
+	writePortal(ctx, c, shell, client)
+	writeScheduledBehavior(c, shell)
 	expect.NoError(t, c.Node("n1").Kill())
+	pack(t, fixture(version), c)
+}
+
+func pack(t *testing.T, file string, c *harness.Cluster) {
 	var packed bytes.Buffer
 	z, err := gzip.NewWriterLevel(&packed, gzip.BestCompression)
 	expect.NoError(t, err)
@@ -330,9 +328,7 @@ func writeFixture(t *testing.T, r cluster.Release) {
 	for _, name := range append(inVolumes, lastUses...) {
 		names = append(names, volumesPrefix+name)
 	}
-	if r.Format >= 7 {
-		names = append(append(names, "view"), repositoryFiles(c)...)
-	}
+	names = append(append(names, "view"), repositoryFiles(c)...)
 	for _, name := range names {
 		b, err := os.ReadFile(fixturePath(c, name))
 		expect.NoError(t, err)
@@ -340,7 +336,7 @@ func writeFixture(t *testing.T, r cluster.Release) {
 		_, err = w.Write(b)
 		expect.NoError(t, err)
 	}
-	expect.NoError(t, errors.Join(w.Close(), z.Close(), os.WriteFile(fixture(r), packed.Bytes(), 0o644)))
+	expect.NoError(t, errors.Join(w.Close(), z.Close(), os.WriteFile(file, packed.Bytes(), 0o644)))
 }
 
 // volumesPrefix marks the files of a fixture that belong in exec.volumes instead of the data directory.
@@ -377,15 +373,15 @@ func unpack(t *testing.T, file string, c *harness.Cluster) {
 	}
 }
 
-// one prepares a one-node cluster for a release's data without starting it.
-func one(t *testing.T, binary string, r cluster.Release) *harness.Cluster {
+// one prepares a one-node cluster for the data of a format without starting it.
+func one(t *testing.T, binary string, version int) *harness.Cluster {
 	t.Helper()
 	c := harness.New(t, harness.Config{Binary: binary, Nodes: 1,
-		Uploads: r.Format >= 4, Secrets: r.Format >= 4, Volumes: r.Format >= 5})
-	if r.Format == 1 { // its lease cannot change
+		Uploads: version >= 4, Secrets: version >= 4, Volumes: version >= 5})
+	if version == 1 { // its lease cannot change
 		c.Must(c.Node("n1").Configure("cluster: {lease_ttl: 3s}"))
 	}
-	if r.Format >= 9 {
+	if version >= 9 {
 		c.Must(c.Node("n1").Configure(fmt.Sprintf("routes: {http: %q}", machine.Addr())))
 	}
 	return c

@@ -18,23 +18,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/supnode/supnode/internal/host/inplace"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/harness"
-	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/machine"
 )
 
 // Requests pass between nodes of both versions while each node restarts in place. Once all run this
 // version, a restart keeps open connections, even before the upgrade is finalized.
-func TestUpgradeInPlaceUnderTraffic(t *testing.T) { eachRelease(t, testUpgradeUnderTraffic) }
-
-func testUpgradeUnderTraffic(t *testing.T, r cluster.Release) {
-	if r.Format < inplace.OldestVersion {
-		t.Skip("this release cannot restart in place")
-	}
-	old, now, dir := buildReleased(t, r), machine.Program(t, "cmd/supnode"), t.TempDir()
+func TestUpgradeInPlaceUnderTraffic(t *testing.T) {
+	t.Parallel()
+	old, now, dir := buildReleased(t), machine.Program(t, "cmd/supnode"), t.TempDir()
 	installed, manifest := filepath.Join(dir, "supnode"), filepath.Join(dir, "app.yaml")
 	expect.NoError(t, os.Symlink(old, installed))
 	ctx := deadline(t)
@@ -104,8 +98,8 @@ func testUpgradeUnderTraffic(t *testing.T, r cluster.Release) {
 	restart("--all")
 }
 
-// awaitDirectRoutes waits until no node uses a relay, as one may after a start on a busy machine. Releases up to
-// 0.8 would send the traffic through that relay for good, and its restart would cut the open requests.
+// awaitDirectRoutes waits until no node uses a relay, as one may after a start on a busy machine. The return
+// from a relay cuts the requests that pass through it.
 func awaitDirectRoutes(c *harness.Cluster) {
 	for _, name := range c.Names() {
 		await.True(c, name+" reaches the leader directly", func() bool {

@@ -9,32 +9,49 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 )
 
-// This version recovers a released version's cluster after quorum loss (Q1, Q4, E1). Its servers
+// formatOne lets the tests of servers.v1.tar.gz take turns. Two nodes with one ID kill each other's
+// processes as leftovers.
+var formatOne sync.Mutex
+
+// unpackFormatOne prepares three servers of version 1, of which only the named ones have their disks.
+func unpackFormatOne(t *testing.T, survivors ...string) *harness.Cluster {
+	formatOne.Lock()
+	t.Cleanup(formatOne.Unlock)
+	c := harness.New(t, harness.Config{})
+	c.Unpack("testdata/servers.v1.tar.gz", survivors...)
+	for _, name := range c.Others(survivors...) {
+		c.Must(os.RemoveAll(c.Node(name).Data))
+	}
+	return c
+}
+
+// This version recovers a cluster of version 1 after quorum loss (Q1, Q4, E1). Its servers
 // can be replaced once it is upgraded. Restoring an earlier backup undoes the upgrade.
 func TestClusterOfReleasedVersionIsRecovered(t *testing.T) {
 	t.Parallel()
-	ctx, c, now := startReleased(t, cluster.Releases[0])
+	c := unpackFormatOne(t, "n1")
+	ctx := deadline(t)
 	client := c.Client()
 	defer client.Close()
-	expect.NoError(t, client.StartSupervisor(ctx, manifests[0], "shop"))
 	n1, n2, backup := c.Node("n1"), c.Node("n2"), filepath.Join(t.TempDir(), "backup")
 	replace := func() error {
 		_, err := client.Do(ctx, http.MethodPost, "/v1/servers/n2/replace", nil, nil, nil, "")
 		return err
 	}
 	for _, from := range [][]string{{"--lost", "n2,n3"}, {"--from", backup}} {
-		for _, n := range []*cluster.Node{n1, n2, c.Node("n3")} {
+		for _, n := range []*cluster.Node{n1, n2} {
 			if err := n.Kill(); err != nil && !errors.Is(err, cluster.ErrNotRunning) {
 				t.Fatal(err)
 			}
-			n.Binary = now
 		}
 		expect.NoError(t, os.RemoveAll(n2.Data))
 		c.Via("n1").CLI(append([]string{"raft", "recover", n1.Data, "--yes"}, from...)...)
@@ -61,23 +78,13 @@ func TestClusterOfReleasedVersionIsRecovered(t *testing.T) {
 	}
 }
 
-// E1, B4: a server of the released version loses its disk. No server can be replaced before the upgrade, which does not wait for the lost one.
+// E1, B4: a server of a cluster of version 1 loses its disk. No server can be replaced before the upgrade,
+// which does not wait for the lost one.
 func TestDiskIsLostBeforeUpgrade(t *testing.T) {
 	t.Parallel()
-	ctx, c, now := startReleased(t, cluster.Releases[0])
-	n3 := c.Node("n3")
-	expect.NoError(t, n3.Kill())
-	expect.NoError(t, os.RemoveAll(n3.Data))
-	for _, name := range []string{"n1", "n2"} {
-		n := c.Node(name)
-		expect.NoError(t, n.Term())
-		if _, err := n.Wait(ctx); err != nil {
-			t.Fatal(err)
-		}
-		n.Binary = now
-		expect.NoError(t, n.Start())
-		expect.NoError(t, c.Ready(ctx, name))
-	}
+	c := unpackFormatOne(t, "n1", "n2")
+	c.StartNodes("n1", "n2")
+	ctx := deadline(t)
 	client := c.Client()
 	defer client.Close()
 	ask := func(path string) error {
@@ -87,8 +94,7 @@ func TestDiskIsLostBeforeUpgrade(t *testing.T) {
 	if p := (*cluster.Problem)(nil); !errors.As(ask("/v1/cluster/upgrade"), &p) || p.Code != "older_nodes" || !strings.Contains(p.Detail, "n3") {
 		t.Errorf("while n3's version is unknown: %v", p)
 	}
-	n3.Binary = now
-	expect.NoError(t, n3.Start())
+	expect.NoError(t, c.Node("n3").Start())
 	await.Nil(t, "the upgrade", func() error { return ask("/v1/cluster/upgrade") })
 	await.Nil(t, "n3 to be replaced", func() error { return ask("/v1/servers/n3/replace") })
 	expect.NoError(t, c.Ready(ctx))

@@ -8,22 +8,17 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/supnode/supnode/internal/host/inplace"
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/machine"
 )
 
-// This version takes over the commands and the guardians of a release, and can restart again after
+// This version takes over the commands and the guardians of the last release, and can restart again after
 // the upgrade is finalized.
-func TestUpgradeInPlaceKeepsCommands(t *testing.T) { eachRelease(t, testUpgradeInPlace) }
-
-func testUpgradeInPlace(t *testing.T, r cluster.Release) {
-	if r.Format < inplace.OldestVersion {
-		t.Skip("this release cannot restart in place")
-	}
-	old, now, installed := buildReleased(t, r), machine.Program(t, "cmd/supnode"), filepath.Join(t.TempDir(), "supnode")
+func TestUpgradeInPlaceKeepsCommands(t *testing.T) {
+	t.Parallel()
+	old, now, installed := buildReleased(t), machine.Program(t, "cmd/supnode"), filepath.Join(t.TempDir(), "supnode")
 	expect.NoError(t, os.Symlink(old, installed))
 	ctx := deadline(t)
 	c := harness.Start(t, harness.Config{Binary: installed})
@@ -33,7 +28,7 @@ func testUpgradeInPlace(t *testing.T, r cluster.Release) {
 	before, err := client.Children(ctx, "app")
 	expect.NoError(t, err)
 
-	awaitDirectRoutes(c) // the return from a relay cuts the requests that pass through it
+	awaitDirectRoutes(c)
 	expect.NoError(t, os.Remove(installed))
 	expect.NoError(t, os.Symlink(now, installed))
 	c.Via("n1").CLI("nodes", "restart", "--all")

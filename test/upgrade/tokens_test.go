@@ -9,37 +9,21 @@ import (
 
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/harness"
-	"github.com/supnode/supnode/test/jepsen-lite/cluster"
-	"github.com/supnode/supnode/test/machine"
 )
 
-// The tokens files of release 0.5 keep working during and after the upgrade, until they are imported.
+// The tokens files of a cluster of version 5 keep working before and after the upgrade, until they are imported.
 func TestUpgradeKeepsTokensFiles(t *testing.T) {
 	t.Parallel()
-	old, now := buildReleased(t, cluster.Releases[4]), machine.Program(t, "cmd/supnode")
-	dir := t.TempDir()
-	tokens := filepath.Join(dir, "tokens.yaml")
+	tokens := filepath.Join(t.TempDir(), "tokens.yaml")
 	expect.NoError(t, os.WriteFile(tokens, []byte("[{name: root, role: admin, token: the-admin-secret}, {name: ci, role: operator, token: the-secret-of-ci}]"), 0o600))
-	c := harness.New(t, harness.Config{Binary: old, Servers: 1, Settings: "{admin: {tokens_file: " + tokens + "}, rpc: {agents: viewer}}"})
-	install := func(name, binary string) {
-		c.Node(name).Binary = filepath.Join(dir, name)
-		os.Remove(c.Node(name).Binary)
-		c.Must(os.Symlink(binary, c.Node(name).Binary))
-	}
-	for _, name := range c.Names() {
-		install(name, old)
-	}
+	c := harness.New(t, harness.Config{Secrets: true, Servers: 1, Settings: "{admin: {tokens_file: " + tokens + "}, rpc: {agents: viewer}}"})
+	c.Unpack("testdata/tokens.v5.tar.gz", c.Names()...)
 	c.StartNodes(c.Names()...)
 	const root, ci = "export SUPNODE_TOKEN=the-admin-secret; ", "export SUPNODE_TOKEN=the-secret-of-ci; "
 	server, agent := c.Via("n1"), c.Via("n2")
-	server.Run(ci + `supnode run app --node n3 -- /bin/sh -c 'echo hello; exec sleep 999'`)
-	for _, name := range []string{"n3", "n1", "n2"} {
-		install(name, now)
-		server.Run(root + "supnode nodes restart " + name)
-		for _, at := range []*harness.Shell{server, agent} {
-			at.Await(ci+"supnode logs app", "hello")
-			at.Refuses("SUPNODE_TOKEN=guess supnode logs app", "token")
-		}
+	for _, at := range []*harness.Shell{server, agent} {
+		at.Await(ci+"supnode logs app", "hello")
+		at.Refuses("SUPNODE_TOKEN=guess supnode logs app", "token")
 	}
 	server.Refuses(root+"supnode token import "+tokens, "cluster upgrade")
 	// References to secrets stay literal until the upgrade is final. Other names always do.

@@ -6,12 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"os"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/supnode/supnode/internal/format"
@@ -22,35 +22,23 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
+// serveEnv makes the test binary an HTTP server at the address in that variable.
+const serveEnv = "TEST_SERVE_HTTP"
 
-// eachRelease runs a parallel subtest for every release.
-func eachRelease(t *testing.T, test func(*testing.T, cluster.Release)) {
-	t.Parallel()
-	for _, r := range cluster.Releases {
-		t.Run(r.Commit, func(t *testing.T) {
-			t.Parallel()
-			test(t, r)
-		})
+func init() {
+	if addr := os.Getenv(serveEnv); addr != "" {
+		panic(http.ListenAndServe(addr, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			io.WriteString(w, os.Getenv("SUPNODE_NODE"))
+		})))
 	}
 }
 
-// buildingRelease makes the builds take turns. Together they would compile their common dependencies
-// several times, and starve the clusters of other tests.
-var buildingRelease sync.Mutex
+func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
 
-// buildReleased compiles a release, which takes minutes with an empty build cache. So only the last
-// release is tested for every change.
-func buildReleased(t *testing.T, r cluster.Release) string {
+// buildReleased compiles the last release, which takes minutes with an empty build cache.
+func buildReleased(t *testing.T) string {
 	t.Helper()
-	if r != cluster.Releases[len(cluster.Releases)-1] {
-		machine.SkipUnlessRelease(t)
-	}
-	path, err := machine.BuildOnce(r.Commit, func(dir string) (string, error) {
-		buildingRelease.Lock()
-		defer buildingRelease.Unlock()
-		return r.Build(dir)
-	})
+	path, err := machine.BuildOnce(cluster.LastRelease.Commit, cluster.LastRelease.Build)
 	if errors.Is(err, cluster.ErrNoHistory) {
 		t.Skip(err)
 	}
@@ -67,21 +55,13 @@ func deadline(t *testing.T) context.Context {
 	return ctx
 }
 
-// startReleased starts three servers of a release and builds the current version.
-func startReleased(t *testing.T, r cluster.Release) (ctx context.Context, c *harness.Cluster, now string) {
-	t.Helper()
-	old, now := buildReleased(t, r), machine.Program(t, "cmd/supnode")
-	c = harness.Start(t, harness.Config{Binary: old})
-	return deadline(t), c, now
-}
-
 // A cluster upgrades node by node with commands running, and can downgrade until the upgrade is
 // finalized. Afterwards the old version exits with an explanation (E1, E2).
-func TestRollingUpgradeAndDowngrade(t *testing.T) { eachRelease(t, testRollingUpgrade) }
-
-func testRollingUpgrade(t *testing.T, r cluster.Release) {
-	ctx, c, now := startReleased(t, r)
-	old := c.Binary
+func TestRollingUpgradeAndDowngrade(t *testing.T) {
+	t.Parallel()
+	old, now := buildReleased(t), harness.Supnode(t)
+	c := harness.Start(t, harness.Config{Binary: old})
+	ctx := deadline(t)
 	client := c.Client()
 	defer client.Close()
 	var started []string
@@ -139,18 +119,13 @@ func testRollingUpgrade(t *testing.T, r cluster.Release) {
 		Older []struct{ Node string } `json:"older_nodes"`
 	}
 	expect.NoError(t, client.Once(ctx, w, http.MethodGet, "/v1/cluster", nil, nil, &info, "")) // also when an older server leads
-	sameFormat := r.Format == format.Version                                                   // then there is nothing to finalize, and the way back stays open
+	sameFormat := cluster.LastRelease.Format == format.Version                                 // then there is nothing to finalize, and the way back stays open
 	switch {
 	case sameFormat && len(info.Older) == 0:
 	case !sameFormat && len(info.Older) == 1 && info.Older[0].Node == "n3":
 		refused(upgrade("n1"), "n3")
 	default:
 		t.Errorf("nodes that block the upgrade: %+v", info)
-	}
-	if r.Format == 1 {
-		refused(client.Once(ctx, w, http.MethodPost, "/v1/supervisors/s0/children/w/stop", nil, nil, nil, ""), "stop_child")
-		refused(client.Once(ctx, w, http.MethodPost, "/v1/supervisors/s0/children/w/restart", url.Values{"now": {"true"}}, nil, nil, ""), "now")
-		refused(client.Once(ctx, w, http.MethodPatch, "/v1/cluster", nil, map[string]any{"lease_ttl": "5s"}, nil, ""), "cluster set")
 	}
 	put("n1", old)
 	put("n1", now)
@@ -174,7 +149,7 @@ func testRollingUpgrade(t *testing.T, r cluster.Release) {
 		t.Errorf("the released version joined an upgraded cluster: status %d, %v", status, err)
 	}
 	// The error comes from its own log or from the leader, whichever is first.
-	if last := n.Tail(3); !regexp.MustCompile(fmt.Sprintf(`(supnode (knows|reads|supports at most)|cluster version) %d`, r.Format)).MatchString(last) {
+	if last := n.Tail(3); !regexp.MustCompile(fmt.Sprintf(`(supnode (knows|reads|supports at most)|cluster version) %d`, cluster.LastRelease.Format)).MatchString(last) {
 		t.Errorf("the node does not explain why it cannot join:\n%s", last)
 	}
 	n.Binary = now

@@ -12,22 +12,16 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/supnode/supnode/internal/format/feature"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/harness"
-	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/machine"
 )
 
 // Tokens are revoked and routes change at every step, so each kind of node follows each kind of leader.
-func TestUpgradeKeepsStoredTokensAndRoutes(t *testing.T) { eachRelease(t, testStoredTokensAndRoutes) }
-
-func testStoredTokensAndRoutes(t *testing.T, r cluster.Release) {
-	if !feature.StoredTokens.In(r.Format) {
-		t.Skip("this release does not store tokens")
-	}
-	old, now := buildReleased(t, r), machine.Program(t, "cmd/supnode")
+func TestUpgradeKeepsStoredTokensAndRoutes(t *testing.T) {
+	t.Parallel()
+	old, now := buildReleased(t), machine.Program(t, "cmd/supnode")
 	dir := t.TempDir()
 	tokens := filepath.Join(dir, "tokens.yaml")
 	entries := "- {name: root, role: admin, token: the-admin-secret}\n"

@@ -20,11 +20,9 @@ type Release struct {
 	Format int // the latest format that it reads
 }
 
-// Releases lists the versions that a cluster must be able to upgrade from, oldest first.
-var Releases = []Release{
-	{"25dfaaa", 1}, {"bfb5032", 2}, {"82fc3d2", 3}, {"f01589df", 4}, {"8828d402", 5}, {"b492c68d", 6}, {"bef91411", 7},
-	{"91a0e387", 8}, {"8812b010", 9}, {"9d4ec0b4", 10}, {"de3abf0d", 10},
-}
+// LastRelease is release 0.12, the only earlier version that the tests build. The data of the releases
+// before it is in fixtures.
+var LastRelease = Release{Commit: "61909fc5", Format: 11}
 
 // ErrNoHistory is returned when a release's commit is not in the repository.
 var ErrNoHistory = errors.New("building a released version needs the project's git history")
@@ -109,9 +107,6 @@ func (r Release) compile(dir string) (path string, err error) {
 	// With -trimpath the build cache does not depend on the temporary directory.
 	return build(source, dir, "supnode-"+r.Commit, "-trimpath")
 }
-
-// BuildReleased builds the latest release in dir.
-func BuildReleased(dir string) (path string, err error) { return Releases[len(Releases)-1].Build(dir) }
 
 // Build builds the current supnode binary in dir and returns its path, with symbolic links
 // resolved. It must be called from inside the module.
