@@ -159,7 +159,7 @@ func savedStateSurvives(g *scenario, e Entry) func(Applied) {
 			switch keyed := isKey(&Child{Key: k}); {
 			case !keyed && (evicted || omitted[k]):
 				// The limit was reached (live-change.md, Retention limit), or an apply omits the child (saved-state.md).
-			case !enforced: // earlier formats delete more (see docs/operating/upgrading-older.md)
+			case !enforced: // earlier formats delete more (see docs/operating/upgrading.md)
 				g.cover(lostBeforeFormat7, keyed)
 			case !retainsKeys && (evicted || omitted[k]): // so does format 7
 				g.cover(lostInFormat7, true)
