@@ -24,9 +24,9 @@ type Config struct {
 	Proxied         bool          // the nodes reach each other through link proxies only
 	Disks           bool          // each data directory is on a disk that can stall; see CheckDisks
 	Allow           []string      // programs that children may run
-	Uploads         bool          // children may run from bundles; releases before format 4 reject this
-	Volumes         bool          // children may have named volumes; releases before format 5 reject this
-	Secrets         bool          // the nodes share a key for secrets; releases before format 4 reject this
+	Uploads         bool          // children may run from bundles
+	Volumes         bool          // children may have named volumes
+	Secrets         bool          // the nodes share a key for secrets
 	Settings        string        // YAML that is merged into every config file; see Configure
 	ShutdownTimeout time.Duration // of a graceful leave; 0 = 5 s
 	LogLevel        string        // of the nodes; empty = info
