@@ -8,15 +8,16 @@ import (
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/admin/internal/param"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/manifest/warning"
-	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 type applyManifest struct {
-	Writing
-	Conditional
+	param.Writing
+	param.Conditional
 	Supervisor    sup.Name `path:"sup"`
 	DryRun        bool     `query:"dry_run" doc:"Return the changes without applying them."`
 	Force         bool     `query:"force" doc:"Stop a replica even if no other replica of its set serves."`
@@ -85,14 +86,14 @@ func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Bo
 	in.NewVolumes = in.NewVolumes || in.AllowDataLoss // for a leader of an earlier release
 	warnings := append(warning.Of(&in.Body, &spec, time.Now()), a.spreadWarnings(ctx, spec.Name, &in.Body)...)
 	if in.DryRun {
-		q := node.Query{
+		q := backend.Query{
 			Manifest: &spec, KeepImages: in.KeepImages, Pull: in.Pull,
 			NewVolumes: in.NewVolumes, AllowDataLoss: in.AllowDataLoss,
 		}
-		return a.dryRun(ctx, q, in.etag(), warnings)
+		return a.dryRun(ctx, q, in.ETag(), warnings)
 	}
 	apply := &fsm.ApplyManifest{
-		Spec: spec, Home: a.node.Name(), IfMatch: in.etag(), Force: in.Force,
+		Spec: spec, Home: a.node.Name(), IfMatch: in.ETag(), Force: in.Force,
 		KeepImages: in.KeepImages, NewVolumes: in.NewVolumes,
 	}
 	apply.Pull, apply.AllowDataLoss = in.Pull, in.AllowDataLoss
@@ -105,14 +106,14 @@ func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Bo
 }
 
 // retainedKeys returns the warnings about the keys whose supervisor a request has removed.
-func retainedKeys(done node.Outcome) []warning.Warning {
+func retainedKeys(done fsm.Outcome) []warning.Warning {
 	return warning.List(warning.DataLoss, done.Warnings...)
 }
 
 // dryRun previews the apply of the prepared manifest in q.
-func (a *api) dryRun(ctx context.Context, q node.Query, etag string, warnings []warning.Warning) (*struct{ Body changeList }, error) {
+func (a *api) dryRun(ctx context.Context, q backend.Query, etag string, warnings []warning.Warning) (*struct{ Body changeList }, error) {
 	spec := q.Manifest
-	q.Kind, q.PullImages = node.QueryChanges, true
+	q.Kind, q.PullImages = backend.QueryChanges, true
 	ans, err := a.node.Read(ctx, q)
 	if err != nil {
 		return nil, err
@@ -135,7 +136,7 @@ const driftWithin = 2 * time.Second
 func (a *api) drift(ctx context.Context, spec *sup.Spec) []warning.Warning {
 	ctx, cancel := context.WithTimeout(ctx, driftWithin)
 	defer cancel()
-	ans, err := a.node.Read(ctx, node.Query{Kind: node.QueryChanges, Manifest: spec})
+	ans, err := a.node.Read(ctx, backend.Query{Kind: backend.QueryChanges, Manifest: spec})
 	if err != nil {
 		return nil
 	}
@@ -159,7 +160,7 @@ func (a *api) spreadWarnings(ctx context.Context, name sup.Name, spec *sup.Spec)
 	return warning.Spread(name, spec, func() ([]sup.NodeInfo, error) {
 		ctx, cancel := context.WithTimeout(ctx, driftWithin)
 		defer cancel()
-		ans, err := a.node.Read(ctx, node.Query{Kind: node.QueryNodes})
+		ans, err := a.node.Read(ctx, backend.Query{Kind: backend.QueryNodes})
 		return ans.Nodes, err
 	})
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/hashicorp/go-hclog"
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/internal/api/reqctx"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -64,7 +64,7 @@ func admitted(r *http.Request, who *Token) *http.Request {
 	if who == nil {
 		return r
 	}
-	return r.WithContext(node.WithAsker(context.WithValue(r.Context(), grantKey{}, who), who.Name))
+	return r.WithContext(reqctx.WithRequester(context.WithValue(r.Context(), grantKey{}, who), who.Name))
 }
 
 // grantKey is the context key for a request's token.

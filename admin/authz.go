@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	"github.com/supnode/supnode/internal/api/auth"
-	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -90,7 +90,7 @@ func (g *gate) check(secret string, needs Role, request string) (who *Token, p *
 // authorizeAtServer lets any server check a viewer's token. It serves the metrics of an agent, which no
 // other node can report, and which matter most when there is no leader.
 func (g *gate) authorizeAtServer(ctx context.Context, secret string) (p *sup.Problem) {
-	_, err := g.node.Read(rpc.ForClient(ctx, rpc.Client{Token: secret, Role: Viewer}), node.Query{Kind: node.QueryCluster, Stale: true})
+	_, err := g.node.Read(rpc.ForClient(ctx, rpc.Client{Token: secret, Role: Viewer}), backend.Query{Kind: backend.QueryCluster, Stale: true})
 	if err != nil && !errors.As(err, &p) {
 		p = &sup.Problem{Code: sup.CodeNoLeader, Detail: err.Error()}
 	}

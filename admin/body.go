@@ -16,26 +16,13 @@ import (
 	"unicode/utf8"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/internal/api/httpclient"
+	"github.com/supnode/supnode/internal/api/httpserver"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// MaxBody bounds a request's body, in bytes.
-const MaxBody = 1 << 20
-
-// bodyTimeout bounds how long a client may take to send a body.
-const bodyTimeout = 10 * time.Second
-
 // unreadTimeout is the shorter limit for operations that take no body.
 const unreadTimeout = 2 * time.Second
-
-// boundBody sets the deadline for reading the body. It also covers net/http, which drains an
-// unread body before it responds.
-func boundBody(w http.ResponseWriter, r *http.Request) {
-	if r.Body != nil && r.Body != http.NoBody {
-		// Test writers do not support deadlines, so the error is ignored.
-		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyTimeout))
-	}
-}
 
 // readBody buffers the body so that handlers never wait for the client. It then clears the read
 // deadline, which would otherwise cancel the request later.
@@ -43,27 +30,27 @@ func readBody(w http.ResponseWriter, r *http.Request, held *reservation) ([]byte
 	if r.Body == nil || r.Body == http.NoBody {
 		return nil, nil
 	}
-	tooLarge := &sup.Problem{Code: sup.CodePayloadTooLarge, Bound: MaxBody,
-		Detail: fmt.Sprintf("the body exceeds %d bytes", MaxBody)}
+	tooLarge := &sup.Problem{Code: sup.CodePayloadTooLarge, Bound: httpclient.MaxBody,
+		Detail: fmt.Sprintf("the body exceeds %d bytes", httpclient.MaxBody)}
 	size := int(r.ContentLength)
 	switch {
-	case r.ContentLength > MaxBody:
+	case r.ContentLength > httpclient.MaxBody:
 		return nil, tooLarge
 	case size < 0: // unknown length
-		size = MaxBody
+		size = httpclient.MaxBody
 	}
 	if p := held.take(bodyWeight * size); p != nil {
 		return nil, p
 	}
-	body, err := io.ReadAll(io.LimitReader(r.Body, MaxBody+1))
+	body, err := io.ReadAll(io.LimitReader(r.Body, httpclient.MaxBody+1))
 	switch {
 	case err != nil:
 		w.Header().Set("Connection", "close") // do not wait for the rest
 		if errors.Is(err, os.ErrDeadlineExceeded) {
-			return nil, invalidAt("body", "the body did not arrive within %s", bodyTimeout)
+			return nil, invalidAt("body", "the body did not arrive within %s", httpserver.BodyTimeout)
 		}
 		return nil, invalidAt("body", "the body could not be read: %s", err)
-	case len(body) > MaxBody:
+	case len(body) > httpclient.MaxBody:
 		return nil, tooLarge
 	}
 	_ = http.NewResponseController(w).SetReadDeadline(time.Time{})

@@ -10,8 +10,9 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/admin/internal/param"
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/internal/api/backend"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -19,14 +20,14 @@ import (
 const octets = "application/octet-stream"
 
 type putCheckpoint struct {
-	Writing
-	OneChild
+	param.Writing
+	param.OneChild
 	RawBody []byte `contentType:"application/octet-stream"`
 }
 
 type deleteCheckpoint struct {
-	Writing
-	OneChild
+	param.Writing
+	param.OneChild
 }
 
 type checkpoint struct {
@@ -44,7 +45,7 @@ func (a *api) checkpointRoutes() {
 		Description: "Returns the bytes that the child saved; a Go behavior saves JSON. Returns 204 if there is no checkpoint.",
 		Responses:   refuses(asking, sup.CodeSupervisorNotFound, sup.CodeChildNotFound),
 	}, func(ctx context.Context, in *getChild) (*checkpoint, error) {
-		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QueryCheckpoint, Supervisor: in.Supervisor, Child: in.Child})
+		ans, err := a.read(ctx, in.Reading, backend.Query{Kind: backend.QueryCheckpoint, Supervisor: in.Supervisor, Child: in.Child})
 		switch {
 		case err != nil:
 			return nil, err
@@ -74,7 +75,7 @@ func (a *api) checkpointRoutes() {
 	})
 }
 
-func (a *api) saveCheckpoint(ctx context.Context, w Writing, of OneChild, state []byte) (*struct{}, error) {
+func (a *api) saveCheckpoint(ctx context.Context, w param.Writing, of param.OneChild, state []byte) (*struct{}, error) {
 	return once(ctx, a, w, []any{"checkpoint", of, state}, func(ctx context.Context) (*struct{}, error) {
 		return nil, a.node.PutCheckpoint(ctx, actor.RefTo(string(of.Supervisor), string(of.Child)), state)
 	})

@@ -5,9 +5,10 @@ import (
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/admin/internal/param"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/format"
-	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -15,8 +16,8 @@ func (a *api) clusterRoutes() {
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: "/v1/cluster", OperationID: "get-cluster", Responses: refuses(asking),
 		Summary: "Get the cluster's ID, version and settings", Tags: []string{"cluster"},
-	}, func(ctx context.Context, in *struct{ Reading }) (*read[sup.ClusterInfo], error) {
-		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QueryCluster})
+	}, func(ctx context.Context, in *struct{ param.Reading }) (*read[sup.ClusterInfo], error) {
+		ans, err := a.read(ctx, in.Reading, backend.Query{Kind: backend.QueryCluster})
 		if err != nil {
 			return nil, err
 		}
@@ -45,7 +46,7 @@ func (a *api) clusterRoutes() {
 			return nil, err
 		}
 		info := sup.ClusterInfo{Version: format.Version, Latest: format.Version, Older: []sup.NodeReason{}}
-		if now, ok := a.after(ctx, done, node.Query{Kind: node.QueryCluster}); ok {
+		if now, ok := a.after(ctx, done, backend.Query{Kind: backend.QueryCluster}); ok {
 			info = *now.Cluster
 		}
 		return &struct{ Body sup.ClusterInfo }{info}, nil
@@ -53,12 +54,12 @@ func (a *api) clusterRoutes() {
 }
 
 type upgradeCluster struct {
-	Writing
+	param.Writing
 	ExpandSecrets bool `query:"expand_secrets" doc:"From version 5 or earlier, accept that references to secrets in a stored env are no longer passed literally."`
 }
 
 type setCluster struct {
-	Writing
+	param.Writing
 	DryRun bool `query:"dry_run" doc:"Return the changes without applying them."`
 	Body   settings
 }
@@ -87,11 +88,11 @@ func (a *api) setCluster(ctx context.Context, in *setCluster) (*struct{ Body clu
 	if err != nil {
 		return nil, err
 	}
-	after, err := a.node.Read(ctx, node.Query{Kind: node.QueryCluster, Set: set})
+	after, err := a.node.Read(ctx, backend.Query{Kind: backend.QueryCluster, Set: set})
 	if err != nil {
 		return nil, err
 	}
-	before, err := a.node.Read(ctx, node.Query{Kind: node.QueryCluster})
+	before, err := a.node.Read(ctx, backend.Query{Kind: backend.QueryCluster})
 	if err != nil {
 		return nil, err
 	}

@@ -1,72 +1,21 @@
 package admin
 
 import (
-	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/internal/api/httpclient"
 )
-
-// Idle connections are evicted for new ones; active connections are not.
-func TestIdleConnectionsDoNotBlockClients(t *testing.T) {
-	t.Parallel()
-	present := newConnLimiter(4)
-	entered, release := make(chan struct{}), make(chan struct{})
-	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		defer present.serve(r)()
-		if r.URL.Path == "/long" {
-			entered <- struct{}{}
-			<-release
-		}
-		io.WriteString(w, "served")
-	}))
-	s.Config.ConnState, s.Config.ConnContext = present.changed, present.with
-	s.Start()
-	defer s.Close()
-	dial := func(path string) net.Conn {
-		t.Helper()
-		c, err := net.Dial("tcp", s.Listener.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { c.Close() })
-		if path != "" {
-			fmt.Fprintf(c, "GET %s HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n", path)
-		}
-		return c
-	}
-	long := dial("/long")
-	<-entered
-	for range 20 {
-		dial("")
-	}
-	for range 20 {
-		if b, err := io.ReadAll(dial("/")); err != nil || !strings.HasSuffix(string(b), "served") {
-			t.Fatalf("%q %v", b, err)
-		}
-	}
-	close(release)
-	if b, err := io.ReadAll(long); err != nil || !strings.HasSuffix(string(b), "served") {
-		t.Errorf("an active request was cut off: %q %v", b, err)
-	}
-	await.True(t, "connections are counted until they end", func() bool {
-		present.mu.Lock()
-		defer present.mu.Unlock()
-		return len(present.conns) <= 4
-	})
-}
 
 // A body sent to a route that takes none is not read.
 func TestBodiesAreReadOnlyOnRoutesWithBody(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	for path, want := range map[string]int{"/healthz": 200, "/readyz": 200, "/metrics": 200, "/v1/nope": 404, "/v1/status": 400, "/v1/supervisors": 400} {
-		body := &counted{Reader: strings.NewReader(strings.Repeat(" ", MaxBody))}
+		body := &counted{Reader: strings.NewReader(strings.Repeat(" ", httpclient.MaxBody))}
 		r := httptest.NewRequest(http.MethodGet, path, body)
 		r.Host = "localhost"
 		w := httptest.NewRecorder()
@@ -95,12 +44,12 @@ func TestRequestMemoryIsBounded(t *testing.T) {
 	var all []*reservation
 	for {
 		s := &reservation{of: &l}
-		if p := s.take(bodyWeight * MaxBody); p != nil {
+		if p := s.take(bodyWeight * httpclient.MaxBody); p != nil {
 			break
 		}
 		all = append(all, s)
 	}
-	if most := maxLoad / (bodyWeight * MaxBody); len(all) != most {
+	if most := maxLoad / (bodyWeight * httpclient.MaxBody); len(all) != most {
 		t.Errorf("%d large bodies were read concurrently, want %d", len(all), most)
 	}
 	for _, s := range all {

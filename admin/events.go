@@ -6,13 +6,14 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
+	"github.com/supnode/supnode/admin/internal/param"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/api/eventpath"
-	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 type listEvents struct {
-	Reading
+	param.Reading
 	Since  uint64 `query:"since" doc:"Return events after this ID; 0 starts at the oldest retained event."`
 	Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"1000" doc:"Number of events to examine."`
 	Follow bool   `query:"follow" doc:"Wait up to 20 seconds for an event if there is none yet."`
@@ -38,10 +39,10 @@ func (a *api) eventRoutes() {
 		Middlewares: huma.Middlewares{a.streamInstead},
 		Responses:   refuses(asking, sup.CodeEventsCompacted),
 	}, func(ctx context.Context, in *listEvents) (*read[eventList], error) {
-		q := node.Query{Kind: node.QueryEvents, Since: in.Since, Limit: in.Limit}
+		q := backend.Query{Kind: backend.QueryEvents, Since: in.Since, Limit: in.Limit}
 		ans, err := a.read(ctx, in.Reading, q)
 		if err == nil && ans.LastEvent < in.Since {
-			err = node.OtherHistory(ctx, a.node, in.Since)
+			err = backend.OtherHistory(ctx, a.node, in.Since)
 		}
 		if err == nil && in.Follow && len(ans.Events) == 0 {
 			ans, err = a.poll(ctx, q)

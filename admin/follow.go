@@ -14,16 +14,18 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/api/eventpath"
-	"github.com/supnode/supnode/internal/host/inplace"
+	"github.com/supnode/supnode/internal/api/httpserver"
+	"github.com/supnode/supnode/internal/api/reqctx"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 // Limits for event streams and long polls.
 const (
-	// MaxFollowers limits concurrent streams and long polls. Further ones fail with busy.
-	MaxFollowers = 96
+	// maxFollowers limits concurrent streams and long polls. Further ones fail with busy.
+	maxFollowers = 96
 	// heartbeatEvery is the heartbeat interval of an idle stream. Clients reconnect after missing
 	// several.
 	heartbeatEvery = 5 * time.Second
@@ -46,7 +48,7 @@ type followers struct {
 }
 
 func newFollowers() *followers {
-	return &followers{places: make(chan struct{}, MaxFollowers), heartbeat: heartbeatEvery, writeTimeout: followTimeout}
+	return &followers{places: make(chan struct{}, maxFollowers), heartbeat: heartbeatEvery, writeTimeout: followTimeout}
 }
 
 func (f *followers) enter() *sup.Problem {
@@ -55,8 +57,8 @@ func (f *followers) enter() *sup.Problem {
 		return nil
 	default:
 		return &sup.Problem{
-			Code: sup.CodeBusy, Bound: MaxFollowers,
-			Detail: fmt.Sprintf("this node is already serving %d streams", MaxFollowers),
+			Code: sup.CodeBusy, Bound: maxFollowers,
+			Detail: fmt.Sprintf("this node is already serving %d streams", maxFollowers),
 		}
 	}
 }
@@ -86,12 +88,8 @@ const recheckInterval = 250 * time.Millisecond
 
 // following returns a context that is canceled when the server closes, or the token is revoked or expires.
 func following(ctx context.Context) (context.Context, context.CancelFunc) {
-	closing, _ := ctx.Value(closingKey{}).(<-chan struct{})
+	closing, pausing := httpserver.Interruptions(ctx)
 	recheck, _ := ctx.Value(recheckKey{}).(func() *sup.Problem)
-	var pausing <-chan struct{}
-	if gate, ok := ctx.Value(gateKey{}).(*inplace.Gate); ok {
-		pausing = gate.Pausing()
-	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() { // ends with the caller's cancel
 		for ctx.Err() == nil {
@@ -116,15 +114,15 @@ func following(ctx context.Context) (context.Context, context.CancelFunc) {
 }
 
 // poll waits for events after q.Since.
-func (a *api) poll(ctx context.Context, q node.Query) (node.Answer, error) {
+func (a *api) poll(ctx context.Context, q backend.Query) (backend.Answer, error) {
 	if p := a.followers.enter(); p != nil {
-		return node.Answer{}, p
+		return backend.Answer{}, p
 	}
 	defer a.followers.leave()
 	ctx, cancel := following(ctx)
 	defer cancel()
 	q.Stale, q.Wait = true, longPoll
-	ctx = node.WithLeaderTimeout(ctx, node.DefaultLeaderTimeout) // a short ?timeout= would end the poll before its answer
+	ctx = node.WithLeaderTimeout(ctx, reqctx.DefaultLeaderTimeout) // a short ?timeout= would end the poll before its answer
 	ans, err := a.node.Read(ctx, q)
 	if p := (*sup.Problem)(nil); errors.Is(err, context.Canceled) && errors.As(context.Cause(ctx), &p) {
 		return ans, p
@@ -150,7 +148,7 @@ func (a *api) stream(w http.ResponseWriter, r *http.Request) {
 	defer a.followers.leave()
 	ctx, cancel := following(r.Context())
 	defer cancel()
-	q := node.Query{Kind: node.QueryEvents, Stale: true, Since: since, Limit: followPage}
+	q := backend.Query{Kind: backend.QueryEvents, Stale: true, Since: since, Limit: followPage}
 	ans, gap, err := a.resume(r.WithContext(ctx), &q)
 	if err != nil {
 		refuseStream(w, r, a.problem(ctx, http.MethodGet, err))
@@ -178,7 +176,7 @@ func (a *api) stream(w http.ResponseWriter, r *http.Request) {
 		ans, err = a.node.Read(ctx, q)
 		if err == nil && len(ans.Events) == 0 && ans.LastEvent < q.Since {
 			// The check in resume may not have reached a leader. It reports the error when the client reconnects.
-			err = node.OtherHistory(ctx, a.node, q.Since)
+			err = backend.OtherHistory(ctx, a.node, q.Since)
 		}
 	}
 	if ctx.Err() == nil {
@@ -188,11 +186,11 @@ func (a *api) stream(w http.ResponseWriter, r *http.Request) {
 
 // resume reads the first events of a stream. If they were compacted or the ID is from another
 // cluster, a browser gets the oldest retained events and a gap, because it never retries an error.
-func (a *api) resume(r *http.Request, q *node.Query) (ans node.Answer, gap *sup.Problem, err error) {
+func (a *api) resume(r *http.Request, q *backend.Query) (ans backend.Answer, gap *sup.Problem, err error) {
 	goesOn := isBrowser(r)
 	ans, err = a.node.Read(r.Context(), *q)
 	if err == nil && ans.LastEvent < q.Since {
-		err, goesOn = node.OtherHistory(r.Context(), a.node, q.Since), resumes(r)
+		err, goesOn = backend.OtherHistory(r.Context(), a.node, q.Since), resumes(r)
 	}
 	if p := (*sup.Problem)(nil); goesOn && errors.As(err, &p) && p.Code == sup.CodeEventsCompacted {
 		gap, q.Since = p, uint64(max(p.Bound, 1)-1)

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/internal/api/backend"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 )
@@ -225,8 +225,8 @@ func TestLongPollAnswersWithNextEvent(t *testing.T) {
 // flood is a node with more events than anyone can read.
 type flood struct{ *memory }
 
-func (flood) Read(ctx context.Context, q node.Query) (node.Answer, error) {
-	var a node.Answer
+func (flood) Read(ctx context.Context, q backend.Query) (backend.Answer, error) {
+	var a backend.Answer
 	for i := range uint64(q.Limit) {
 		a.Events = append(a.Events, sup.Event{ID: q.Since + 1 + i, Type: sup.EventSupervisorStopped, Reason: strings.Repeat("x", 10_000)})
 	}
@@ -260,7 +260,7 @@ func TestStalledClientIsDropped(t *testing.T) {
 func TestFollowersAreBounded(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
-	for range MaxFollowers {
+	for range maxFollowers {
 		if p := f.api.followers.enter(); p != nil {
 			t.Fatal(p)
 		}
@@ -311,9 +311,9 @@ type lateLeader struct {
 	elected atomic.Bool
 }
 
-func (l *lateLeader) Read(ctx context.Context, q node.Query) (node.Answer, error) {
+func (l *lateLeader) Read(ctx context.Context, q backend.Query) (backend.Answer, error) {
 	if !q.Stale && !l.elected.Load() {
-		return node.Answer{}, &sup.Problem{Code: sup.CodeNoLeader}
+		return backend.Answer{}, &sup.Problem{Code: sup.CodeNoLeader}
 	}
 	return l.memory.Read(ctx, q)
 }
@@ -321,8 +321,8 @@ func (l *lateLeader) Read(ctx context.Context, q node.Query) (node.Answer, error
 // After a restore, clients reconnect before the cluster has a leader that could judge their IDs.
 func TestStreamOfForeignEventIDEndsOnceALeaderAnswers(t *testing.T) {
 	t.Parallel()
-	backend := &lateLeader{memory: newMemory(t)}
-	a, g, err := newAPI(backend, Options{})
+	late := &lateLeader{memory: newMemory(t)}
+	a, g, err := newAPI(late, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -339,7 +339,7 @@ func TestStreamOfForeignEventIDEndsOnceALeaderAnswers(t *testing.T) {
 		}
 	}
 
-	backend.elected.Store(true)
+	late.elected.Store(true)
 	for in.Scan() {
 	}
 	if in.Err() != nil {

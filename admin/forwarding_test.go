@@ -14,6 +14,7 @@ import (
 
 	"github.com/supnode/supnode/internal/testenv/testcluster"
 	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/node/internal/request"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -64,7 +65,7 @@ func startWithAPIs(t *testing.T) (*testcluster.Cluster, map[sup.NodeName]*testAP
 	c.Join(c.Names()...)
 	apis := map[sup.NodeName]*testAPI{}
 	for _, name := range c.Names() {
-		a, g, err := newAPI(c.Node(name), Options{})
+		a, g, err := newAPI(memberOf(c.Node(name)), Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

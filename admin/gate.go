@@ -20,9 +20,6 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// MaxInFlight limits concurrent requests. A low file descriptor limit reduces it.
-const MaxInFlight = 1024
-
 // answerTimeout bounds how long a client may take to read a response.
 const answerTimeout = 30 * time.Second
 

@@ -5,25 +5,18 @@ import (
 	"errors"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/admin/internal/param"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/manifest/warning"
-	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Conditional holds the precondition of an apply.
-type Conditional struct {
-	IfMatch string `header:"If-Match" maxLength:"64" pattern:"^\"?[0-9]+\\.[0-9]+\"?$" patternDescription:"one etag, such as \"1.42\"" doc:"Fail with etag_mismatch if the supervisor was edited after a dry run or an export returned this etag."`
-}
-
-func (c Conditional) etag() string { return strings.Trim(c.IfMatch, `"`) }
-
 type writeSupervisor struct {
-	Writing
+	param.Writing
 	Supervisor sup.Name `path:"sup"`
 }
 
@@ -32,7 +25,7 @@ type revisionList struct {
 }
 
 type exportManifest struct {
-	Reading
+	param.Reading
 	Supervisor sup.Name `path:"sup"`
 	Revision   uint64   `query:"revision" minimum:"1" doc:"The revision to return. Default: the current specs."`
 	Compact    bool     `query:"compact" doc:"Write commands in the flat form and omit defaults."`
@@ -44,8 +37,8 @@ type exported struct {
 }
 
 type rollback struct {
-	Writing
-	Conditional
+	param.Writing
+	param.Conditional
 	Supervisor    sup.Name `path:"sup"`
 	DryRun        bool     `query:"dry_run" doc:"Return the changes without applying them."`
 	Force         bool     `query:"force" doc:"Stop a replica even if no other replica of its set serves."`
@@ -92,7 +85,7 @@ func (a *api) historyRoutes() {
 		Summary:   "List the last ten successful manifests",
 		Responses: refuses(asking, missing), Metadata: map[string]any{needs: Operator},
 	}, func(ctx context.Context, in *getSupervisor) (*read[revisionList], error) {
-		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QueryHistory, Supervisor: in.Supervisor, Revision: new(uint64)})
+		ans, err := a.read(ctx, in.Reading, backend.Query{Kind: backend.QueryHistory, Supervisor: in.Supervisor, Revision: new(uint64)})
 		return answered(ans, revisionList{append([]sup.Revision{}, ans.Revisions...)}), err
 	})
 	register(a, huma.Operation{
@@ -118,14 +111,14 @@ func (a *api) resumeSupervisor(ctx context.Context, in *writeSupervisor) (*struc
 		return nil, err
 	}
 	info := sup.Info{Name: in.Supervisor, Status: sup.StatusRunning}
-	if now, ok := a.after(ctx, done, node.Query{Kind: node.QuerySupervisor, Supervisor: in.Supervisor}); ok {
+	if now, ok := a.after(ctx, done, backend.Query{Kind: backend.QuerySupervisor, Supervisor: in.Supervisor}); ok {
 		info = *now.Supervisor
 	}
 	return &struct{ Body sup.Info }{supervisorView(info)}, nil
 }
 
 func (a *api) exportManifest(ctx context.Context, in *exportManifest) (*exported, error) {
-	ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QueryManifest, Supervisor: in.Supervisor, Revision: &in.Revision})
+	ans, err := a.read(ctx, in.Reading, backend.Query{Kind: backend.QueryManifest, Supervisor: in.Supervisor, Revision: &in.Revision})
 	if err != nil {
 		return nil, err
 	}
@@ -139,7 +132,7 @@ func (a *api) rollback(ctx context.Context, in *rollback) (*struct{ Body changeL
 		if err != nil {
 			return nil, err
 		}
-		list, err := a.dryRun(ctx, node.Query{Manifest: target, AllowDataLoss: in.AllowDataLoss}, in.etag(),
+		list, err := a.dryRun(ctx, backend.Query{Manifest: target, AllowDataLoss: in.AllowDataLoss}, in.ETag(),
 			append(warnings, warning.List(warning.Setting, target.WarningsAt(time.Now())...)...))
 		if err == nil {
 			list.Body.refuseMissingBundle()
@@ -154,7 +147,7 @@ func (a *api) rollback(ctx context.Context, in *rollback) (*struct{ Body changeL
 	}
 	// Apply decides even if the revision could not be read, because a retry must get its recorded outcome.
 	cmd := &fsm.Rollback{
-		Name: in.Supervisor, Revision: in.Body.Revision, IfMatch: in.etag(),
+		Name: in.Supervisor, Revision: in.Body.Revision, IfMatch: in.ETag(),
 		Force: in.Force, AllowDataLoss: in.AllowDataLoss,
 	}
 	done, err := a.node.Do(ctx, fsm.Command{Rollback: cmd}, in.IdempotencyKey)
@@ -176,11 +169,11 @@ func (l *changeList) refuseMissingBundle() {
 // rollbackTarget returns a revision, and warnings about changes that are easily overlooked: counts,
 // because scaling records no revision, and the values of generated secrets.
 func (a *api) rollbackTarget(ctx context.Context, n sup.Name, revision uint64) (*sup.Spec, []warning.Warning, error) {
-	target, err := a.node.Read(ctx, node.Query{Kind: node.QueryManifest, Supervisor: n, Revision: &revision})
+	target, err := a.node.Read(ctx, backend.Query{Kind: backend.QueryManifest, Supervisor: n, Revision: &revision})
 	if err != nil {
 		return nil, nil, err
 	}
-	current, err := a.node.Read(ctx, node.Query{Kind: node.QueryManifest, Supervisor: n, Revision: new(uint64)})
+	current, err := a.node.Read(ctx, backend.Query{Kind: backend.QueryManifest, Supervisor: n, Revision: new(uint64)})
 	if err != nil { // it is stopping, or its children were not retained
 		return target.Manifest, nil, nil
 	}

@@ -111,7 +111,7 @@ func TestNoLeaderReportsWhetherWriteMayCommit(t *testing.T) {
 	c := newCluster(t, 3, 0, commands)
 	c.Join(c.Names()...)
 	leader := c.Leader()
-	a, g, err := newAPI(c.Node(leader), Options{})
+	a, g, err := newAPI(memberOf(c.Node(leader)), Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/internal/api/backend"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
@@ -26,14 +26,14 @@ func TestLogIsReadAsTextOrAsRecords(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", pool)
-	f.logs = []node.LogPiece{
+	f.logs = []backend.LogPiece{
 		{Data: []byte("one\ntw"), Node: "n1", Incarnation: 7, After: "a"}, {}, {Note: "it moved"}, {Data: []byte("o \xff\n"), Node: "n2", Incarnation: 9, After: "b"},
 	}
 	w := f.ask(http.MethodGet, logPath+"?lines=5&node=n2&after=x", "")
 	if w.Code != http.StatusOK || w.Header().Get("Content-Type") != "text/plain; charset=utf-8" || w.Body.String() != "one\ntwo \xff\n" {
 		t.Errorf("%d %v %q", w.Code, w.Header(), w.Body)
 	}
-	if want := (node.LogQuery{Supervisor: "pool", Child: "w1", Node: "n2", Lines: 5, After: "x"}); f.asked != want {
+	if want := (backend.LogQuery{Supervisor: "pool", Child: "w1", Node: "n2", Lines: 5, After: "x"}); f.asked != want {
 		t.Errorf("asked %+v", f.asked)
 	}
 	w = f.ask(http.MethodGet, logPath, "", "Accept: application/x-ndjson")
@@ -87,7 +87,7 @@ func TestFollowedLogSendsHeartbeatsUntilClose(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", pool)
-	f.logs = []node.LogPiece{{Data: []byte("one\n")}}
+	f.logs = []backend.LogPiece{{Data: []byte("one\n")}}
 	f.api.followers.heartbeat = 20 * time.Millisecond
 	s := serve(t, f.handler)
 	text := followLog(t, s, logPath+"?follow=true", "*/*")
@@ -114,7 +114,7 @@ func TestStalledLogReaderIsDropped(t *testing.T) {
 	f := newTestAPI(t)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", pool)
 	for range 400 {
-		f.logs = append(f.logs, node.LogPiece{Data: make([]byte, 256<<10)})
+		f.logs = append(f.logs, backend.LogPiece{Data: make([]byte, 256<<10)})
 	}
 	f.api.followers.writeTimeout = 50 * time.Millisecond
 	s := serve(t, f.handler)
@@ -123,7 +123,7 @@ func TestStalledLogReaderIsDropped(t *testing.T) {
 	if n, err := io.Copy(io.Discard, res.Body); err == nil {
 		t.Errorf("%d bytes, to the end", n)
 	}
-	for range MaxFollowers {
+	for range maxFollowers {
 		f.api.followers.places <- struct{}{}
 	}
 	if w := f.ask(http.MethodGet, logPath+"?follow=true", ""); w.Code != http.StatusTooManyRequests {
@@ -145,7 +145,7 @@ func TestLogOfRealCommand(t *testing.T) {
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", `{"name": "pool", "selector": {"node": "n3", "fallback": "least_loaded"}, "children": [
 		{"id": "w1", "behavior": "exec", "args": [{"command": "/bin/sh", "args": ["-c", "`+chat+`"]}]}]}`)
 	for _, n := range nodes {
-		_, g, err := newAPI(n, Options{})
+		_, g, err := newAPI(memberOf(n), Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -221,7 +221,7 @@ func TestLogOfRealCommand(t *testing.T) {
 		w := f.ask(http.MethodGet, "/v1/supervisors/pool/children/w2/logs", "")
 		return w.Code == http.StatusOK && w.Body.String() == "once\n"
 	})
-	_, err := nodes[0].Logs(t.Context(), node.LogQuery{Supervisor: "pool", Child: "w2", Node: "n9"})
+	_, err := backend.Of(nodes[0]).Logs(t.Context(), backend.LogQuery{Supervisor: "pool", Child: "w2", Node: "n9"})
 	var p *sup.Problem
 	if !errors.As(err, &p) || p.Code != sup.CodeNodeNotFound {
 		t.Errorf("%v", err)
@@ -242,7 +242,7 @@ func TestLogEndsCleanlyAfterAPause(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", pool)
-	f.logs = []node.LogPiece{{Data: []byte("one\n")}}
+	f.logs = []backend.LogPiece{{Data: []byte("one\n")}}
 	s := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { f.handler.ServeHTTP(idleWriter{w}, r) }))
 	if text, err := io.ReadAll(followLog(t, s, logPath, "*/*").Body); string(text) != "one\n" || err != nil {
 		t.Errorf("got %q, %v", text, err)

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/manifest/yamlfile"
-	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -254,9 +254,9 @@ func TestOneMistakeGivesOneError(t *testing.T) {
 // taggedNodes lists one node, which has the tag zone.
 type taggedNodes struct{ *memory }
 
-func (n taggedNodes) Read(ctx context.Context, q node.Query) (node.Answer, error) {
-	if q.Kind == node.QueryNodes {
-		return node.Answer{Nodes: []sup.NodeInfo{{Name: "n1", Tags: map[string]string{"zone": "a"}}}}, nil
+func (n taggedNodes) Read(ctx context.Context, q backend.Query) (backend.Answer, error) {
+	if q.Kind == backend.QueryNodes {
+		return backend.Answer{Nodes: []sup.NodeInfo{{Name: "n1", Tags: map[string]string{"zone": "a"}}}}, nil
 	}
 	return n.memory.Read(ctx, q)
 }
@@ -303,7 +303,7 @@ func TestOnlyDependentErrorsAreDropped(t *testing.T) {
 		`"init_timeout": [], "ready": {"after": "1h"}`:          {"init_timeout"},
 		`"ready": {"tcp": [], "recheck": [], "interval": "1s"}`: {"ready.recheck", "ready.tcp"},
 	} {
-		_, wrong := ParseManifest([]byte(`{"name": "s", "children": [{"id": "a", "command": "true", ` + fields + `}]}`))
+		_, wrong := parseManifest([]byte(`{"name": "s", "children": [{"id": "a", "command": "true", ` + fields + `}]}`))
 		var got []string
 		for _, e := range wrong {
 			got = append(got, strings.TrimPrefix(e.Location, "children[0]."))

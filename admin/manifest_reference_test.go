@@ -34,7 +34,7 @@ var childTopics = []struct{ title, guide, fields string }{
 // docs/reference/manifest.md is generated from the schema of a manifest.
 func TestManifestReferenceIsCurrent(t *testing.T) {
 	t.Parallel()
-	text, err := ManifestSchema()
+	text, err := manifestSchema()
 	var r manifestReference
 	if err != nil || json.Unmarshal(text, &r) != nil {
 		t.Fatalf("%v: %s", err, text)

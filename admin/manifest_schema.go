@@ -8,9 +8,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// ManifestSchema returns a self-contained JSON Schema of a manifest, for editors. It is the schema
+// manifestSchema returns a self-contained JSON Schema of a manifest, for editors. It is the schema
 // that the API validates manifests against, plus the top-level keys that a file's reader ignores.
-func ManifestSchema() ([]byte, error) {
+func manifestSchema() ([]byte, error) {
 	registry := schemas()
 	root := registry.Schema(reflect.TypeFor[sup.Spec](), true, "")
 	for _, name := range []string{"mode", "content"} { // the reader of files keeps their spelling

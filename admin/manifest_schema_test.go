@@ -17,7 +17,7 @@ import (
 // editorSchema returns a function that validates decoded YAML as an editor would.
 func editorSchema(t *testing.T) func(manifest any) error {
 	t.Helper()
-	text, err := ManifestSchema()
+	text, err := manifestSchema()
 	if err != nil {
 		t.Fatal(err)
 	}

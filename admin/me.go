@@ -5,7 +5,9 @@ import (
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/admin/internal/param"
 	"github.com/supnode/supnode/rpc"
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 // access describes a client's permissions.
@@ -18,7 +20,7 @@ func (a *api) meRoutes() {
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: "/v1/me", OperationID: "me", Responses: refuses(asking),
 		Summary: "Get the client's role", Tags: []string{"operations"},
-	}, func(ctx context.Context, _ *struct{ Patience }) (*struct{ Body access }, error) {
+	}, func(ctx context.Context, _ *struct{ param.Patience }) (*struct{ Body access }, error) {
 		return &struct{ Body access }{a.accessOf(ctx)}, nil
 	})
 }
@@ -29,9 +31,9 @@ func (a *api) accessOf(ctx context.Context) access {
 		return access{Role: who.Role, Token: who.Name}
 	}
 	client := rpc.ClientOf(ctx)
-	for i := len(Roles) - 1; i > 0; i-- {
-		if client == nil || a.node.Permit(rpc.ForClient(ctx, rpc.Client{Token: client.Token, Role: Roles[i]})) == nil {
-			return access{Role: Roles[i]}
+	for i := len(sup.Roles) - 1; i > 0; i-- {
+		if client == nil || a.node.Permit(rpc.ForClient(ctx, rpc.Client{Token: client.Token, Role: sup.Roles[i]})) == nil {
+			return access{Role: sup.Roles[i]}
 		}
 	}
 	return access{Role: Viewer}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/internal/api/backend"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -82,7 +82,7 @@ func endValidation(ctx context.Context) {
 }
 
 // reserveResponse reserves memory for a response before it is written.
-func reserveResponse(ctx context.Context, ans node.Answer) error {
+func reserveResponse(ctx context.Context, ans backend.Answer) error {
 	s, ok := ctx.Value(reservationKey{}).(*reservation)
 	if !ok {
 		return nil

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/format"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
@@ -40,8 +41,8 @@ type memory struct {
 	waited  time.Duration // the timeout of the last call
 	signals []string      // that were sent
 	words   string        // last output of any child that crashes
-	logs    []node.LogPiece
-	asked   node.LogQuery // of the last log
+	logs    []backend.LogPiece
+	asked   backend.LogQuery // of the last log
 }
 
 const started = int64(1_700_000_000e9)
@@ -184,11 +185,11 @@ func (m *memory) do(ctx context.Context, cmd fsm.Command, key string, committed 
 	return *o, nil
 }
 
-func (m *memory) Read(ctx context.Context, q node.Query) (node.Answer, error) {
+func (m *memory) Read(ctx context.Context, q backend.Query) (backend.Answer, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s := m.state
-	a := node.Answer{Index: s.Index(), By: "n1", Leader: m.leader}
+	a := backend.Answer{Index: s.Index(), By: "n1", Leader: m.leader}
 	if m.refuse != nil && !q.Stale {
 		return a, m.refuse
 	}
@@ -198,12 +199,12 @@ func (m *memory) Read(ctx context.Context, q node.Query) (node.Answer, error) {
 		return a, &sup.Problem{Code: sup.CodeSupervisorNotFound, Supervisor: q.Supervisor, Detail: fmt.Sprintf("there is no supervisor %q", q.Supervisor)}
 	}
 	switch q.Kind {
-	case node.QuerySupervisors:
+	case backend.QuerySupervisors:
 		for v := range s.Supervisors() {
 			info, _ := s.Info(v.Name)
 			a.Supervisors = append(a.Supervisors, info)
 		}
-	case node.QueryChildren:
+	case backend.QueryChildren:
 		if q.Status == sup.StatusEnded {
 			a.Children = s.Ended(q.Supervisor)
 			break
@@ -211,20 +212,20 @@ func (m *memory) Read(ctx context.Context, q node.Query) (node.Answer, error) {
 		a.Children, a.Next = s.Children(q.Supervisor, q.After, q.Limit, func(c *sup.ChildInfo) bool {
 			return (q.Node == "" || c.Node == q.Node) && (q.Status == "" || c.Status == q.Status)
 		})
-	case node.QueryCheckpoint:
+	case backend.QueryCheckpoint:
 		k := sup.Key{Supervisor: q.Supervisor, Child: q.Child}
 		c := s.Child(k)
 		if c == nil {
 			return a, s.NoChild(k)
 		}
 		a.Checkpoint = c.Kept
-	case node.QueryChild:
+	case backend.QueryChild:
 		c, ok := s.ChildInfo(sup.Key{Supervisor: q.Supervisor, Child: q.Child})
 		if !ok {
 			return a, &sup.Problem{Code: sup.CodeChildNotFound, Supervisor: q.Supervisor, Child: q.Child, Detail: "no such child"}
 		}
 		a.Child = &c
-	case node.QueryCluster:
+	case backend.QueryCluster:
 		is := s.Settings()
 		if q.Set != nil {
 			if is = is.With(q.Set); is.Wrong() != nil {
@@ -233,12 +234,12 @@ func (m *memory) Read(ctx context.Context, q node.Query) (node.Answer, error) {
 		}
 		a.Cluster = &sup.ClusterInfo{ID: s.Cluster(), Version: s.Version(), Latest: s.Version(), Older: []sup.NodeReason{}, HeartbeatInterval: sup.Duration(is.HeartbeatInterval),
 			LeaseTTL: sup.Duration(is.LeaseTTL), FastFailover: is.FastFailover, EventHistory: is.EventHistory, NodeLostAfter: sup.Duration(is.Lease().Wait()).Round(time.Millisecond)}
-	case node.QueryCount:
+	case backend.QueryCount:
 		c := s.Counts(q.Supervisor)
 		a.Count = &c
-	case node.QueryNodes:
+	case backend.QueryNodes:
 		a.Nodes = []sup.NodeInfo{{Name: "n1", Addr: "127.0.0.1:7101", Status: "up", Role: "leader", Incarnation: 1<<40 + 1}}
-	case node.QueryNode:
+	case backend.QueryNode:
 		if q.Node != "n1" {
 			return a, &sup.Problem{Code: sup.CodeNodeNotFound, Node: q.Node, Detail: "no such node"}
 		}
@@ -248,16 +249,16 @@ func (m *memory) Read(ctx context.Context, q node.Query) (node.Answer, error) {
 		if r := s.Node("n1"); r.Drained {
 			a.Node.Status, a.Node.Drained, a.Node.Staying = string(r.Status), true, s.Staying("n1", 100)
 		}
-	case node.QueryRebalance:
+	case backend.QueryRebalance:
 		a.Moves = s.PlanRebalance(q.Limit)
-	case node.QueryChanges:
+	case backend.QueryChanges:
 		changes, p := s.Changes(q.Manifest)
 		if p != nil {
 			return a, p
 		}
 		a.Changes, a.Apart = changes, s.Apart(q.Manifest.Name, changes)
 		a.ApartKinds = slices.Repeat([]string{"drift"}, len(a.Apart))
-	case node.QueryEvents:
+	case backend.QueryEvents:
 		if _, _, newest := s.Events(q.Since, 1); q.Wait > 0 && newest <= q.Since {
 			if err := m.await(ctx, q); err != nil {
 				return a, err
@@ -268,7 +269,7 @@ func (m *memory) Read(ctx context.Context, q node.Query) (node.Answer, error) {
 			return a, &sup.Problem{Code: sup.CodeEventsCompacted, Bound: int64(oldest), Detail: "too old"}
 		}
 		a.Events, a.LastEvent = events, newest
-	case node.QueryNames:
+	case backend.QueryNames:
 		named, more := s.Names(q.After, q.Limit)
 		if k, ok := s.NameOf(q.Name); ok {
 			named, more = []fsm.Named{{Name: q.Name, Key: k}}, false
@@ -282,14 +283,14 @@ func (m *memory) Read(ctx context.Context, q node.Query) (node.Answer, error) {
 		if more {
 			a.Next = named[len(named)-1].Name
 		}
-	case node.QueryServers:
+	case backend.QueryServers:
 		a.Servers = []sup.ServerInfo{{Name: "n1", ID: "n1/a", Addr: "127.0.0.1:7101", Role: "leader", Up: true, Version: "test"}}
 	}
 	return a, nil
 }
 
 // await waits for an event after q.Since, as a node does. m.mu is held, and released meanwhile.
-func (m *memory) await(ctx context.Context, q node.Query) error {
+func (m *memory) await(ctx context.Context, q backend.Query) error {
 	enough := time.NewTimer(q.Wait)
 	defer enough.Stop()
 	for {
@@ -339,7 +340,7 @@ func (m *memory) PutCheckpoint(_ context.Context, child sup.Ref, state []byte) e
 }
 
 // Connect looks up the child and reports that nothing is listening.
-func (m *memory) Connect(_ context.Context, k sup.Key, name string, port int) (*node.Tunnel, error) {
+func (m *memory) Connect(_ context.Context, k sup.Key, name string, port int) (backend.Tunnel, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if of, ok := m.state.NameOf(name); ok {
@@ -431,8 +432,8 @@ func mustJSON(t *testing.T, v any) string {
 }
 
 // Logs returns the chunks in m.logs. A followed log then stays open.
-func (m *memory) Logs(ctx context.Context, q node.LogQuery) (node.LogReader, error) {
-	if _, err := m.Read(ctx, node.Query{Kind: node.QueryChild, Supervisor: q.Supervisor, Child: q.Child}); err != nil {
+func (m *memory) Logs(ctx context.Context, q backend.LogQuery) (backend.LogReader, error) {
+	if _, err := m.Read(ctx, backend.Query{Kind: backend.QueryChild, Supervisor: q.Supervisor, Child: q.Child}); err != nil {
 		return nil, err
 	}
 	m.mu.Lock()
@@ -442,23 +443,23 @@ func (m *memory) Logs(ctx context.Context, q node.LogQuery) (node.LogReader, err
 }
 
 type memoryLog struct {
-	pieces []node.LogPiece
+	pieces []backend.LogPiece
 	follow bool
 }
 
-func (l *memoryLog) Next(ctx context.Context) (node.LogPiece, error) {
+func (l *memoryLog) Next(ctx context.Context) (backend.LogPiece, error) {
 	if len(l.pieces) > 0 {
 		p := l.pieces[0]
 		l.pieces = l.pieces[1:]
 		return p, nil
 	}
 	if !l.follow {
-		return node.LogPiece{}, io.EOF
+		return backend.LogPiece{}, io.EOF
 	}
 	select {
 	case <-ctx.Done():
-		return node.LogPiece{}, ctx.Err()
+		return backend.LogPiece{}, ctx.Err()
 	case <-time.After(time.Millisecond):
-		return node.LogPiece{}, nil
+		return backend.LogPiece{}, nil
 	}
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/admin/internal/param"
+	"github.com/supnode/supnode/internal/api/httpclient"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -18,37 +20,26 @@ type callMessage struct {
 	Type    string          `json:"type" minLength:"1" maxLength:"128" doc:"The message type, as defined by the behavior." example:"pool.process"`
 	Value   json.RawMessage `json:"value,omitempty" doc:"The message payload. Defaults to null."`
 	Timeout *sup.Duration   `json:"timeout,omitempty" doc:"How long to wait for the child to start and reply: 5s by default, at most 10m." example:"5s"`
-	Typed
-}
-
-// Typed holds the message fields that the Go client uses.
-type Typed struct {
-	Wire        []byte `json:"wire,omitempty" doc:"The payload in the binary encoding of the Go client, in place of value. The reply uses the same encoding, and errors include a failure object."`
-	Incarnation uint64 `json:"incarnation,omitempty" doc:"Deliver only to this incarnation of the child."`
+	param.Typed
 }
 
 type castMessage struct {
 	Type  string          `json:"type" minLength:"1" maxLength:"128" doc:"The message type, as defined by the behavior." example:"pool.reset"`
 	Value json.RawMessage `json:"value,omitempty" doc:"The message payload. Defaults to null."`
-	Typed
-}
-
-// Traced holds the trace context of a message.
-type Traced struct {
-	Trace string `header:"Supnode-Trace" doc:"The trace context for the handler, URL-encoded like a query, such as traceparent=00-…-01."`
+	param.Typed
 }
 
 type call struct {
-	Writing
-	OneChild
-	Traced
+	param.Writing
+	param.OneChild
+	param.Traced
 	Body callMessage
 }
 
 type cast struct {
-	Writing
-	OneChild
-	Traced
+	param.Writing
+	param.OneChild
+	param.Traced
 	Body castMessage
 }
 
@@ -89,7 +80,7 @@ func (a *api) messageRoutes() {
 
 func (a *api) cast(ctx context.Context, in *cast) (*struct{}, error) {
 	endValidation(ctx)
-	return nil, a.node.CastChild(ctx, in.key(), in.Body.incoming(in.Body.Type, in.Trace, in.Body.Value), in.IdempotencyKey)
+	return nil, a.node.CastChild(ctx, in.Key(), incoming(in.Body.Typed, in.Body.Type, in.Trace, in.Body.Value), in.IdempotencyKey)
 }
 
 func (a *api) call(ctx context.Context, in *call) (*struct{ Body reply }, error) {
@@ -97,11 +88,11 @@ func (a *api) call(ctx context.Context, in *call) (*struct{ Body reply }, error)
 	if in.Body.Timeout != nil {
 		timeout = *in.Body.Timeout
 	}
-	if timeout <= 0 || timeout > sup.Duration(MaxTimeout) {
-		return nil, invalidAt("timeout", "invalid timeout %s: expected a positive duration up to %s, such as 5s", timeout, MaxTimeout)
+	if timeout <= 0 || timeout > sup.Duration(httpclient.MaxTimeout) {
+		return nil, invalidAt("timeout", "invalid timeout %s: expected a positive duration up to %s, such as 5s", timeout, httpclient.MaxTimeout)
 	}
 	endValidation(ctx)
-	answer, err := a.node.CallChild(ctx, in.key(), in.Body.incoming(in.Body.Type, in.Trace, in.Body.Value),
+	answer, err := a.node.CallChild(ctx, in.Key(), incoming(in.Body.Typed, in.Body.Type, in.Trace, in.Body.Value),
 		time.Duration(timeout), in.IdempotencyKey)
 	if err != nil {
 		return nil, err
@@ -112,6 +103,6 @@ func (a *api) call(ctx context.Context, in *call) (*struct{ Body reply }, error)
 	return &struct{ Body reply }{reply{Reply: answer}}, nil
 }
 
-func (t Typed) incoming(typ, trace string, value json.RawMessage) actor.Incoming {
+func incoming(t param.Typed, typ, trace string, value json.RawMessage) actor.Incoming {
 	return actor.Incoming{Type: typ, Value: compact(value), Wire: t.Wire, Incarnation: actor.Incarnation(t.Incarnation), Trace: trace}
 }

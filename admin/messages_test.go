@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/api/httpclient"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
@@ -91,7 +92,7 @@ func TestActorsAreCalledThroughAnyNode(t *testing.T) {
 	}
 	f.must(http.StatusConflict, http.MethodPost, "/v1/supervisors/shop/children/x/cast", `{"type": "till.add"}`)
 	f.must(http.StatusNotFound, http.MethodPost, "/v1/supervisors/shop/children/none/call", `{"type": "till.add"}`)
-	f.must(http.StatusRequestEntityTooLarge, http.MethodPost, "/v1/supervisors/shop/children/t2/call", `{"type": "till.add", "value": "`+strings.Repeat("x", MaxBody)+`"}`)
+	f.must(http.StatusRequestEntityTooLarge, http.MethodPost, "/v1/supervisors/shop/children/t2/call", `{"type": "till.add", "value": "`+strings.Repeat("x", httpclient.MaxBody)+`"}`)
 	if err := nodes[1].Close(); err != nil {
 		t.Error(err)
 	}

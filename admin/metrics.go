@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"github.com/supnode/supnode/internal/api/httpserver"
 	"github.com/supnode/supnode/internal/host/reload"
 )
 
@@ -19,7 +20,7 @@ type metrics struct {
 	inFlight prometheus.Gauge
 }
 
-func newMetrics(server *Server) *metrics {
+func newMetrics(server *httpserver.Server) *metrics {
 	m := &metrics{
 		registry: prometheus.NewRegistry(),
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "supnode_http_requests_total",

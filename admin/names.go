@@ -5,8 +5,9 @@ import (
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/admin/internal/param"
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/internal/api/backend"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -15,14 +16,9 @@ type nameList struct {
 	Next  string         `json:"next" output:"none" doc:"Pass as after to get the next page. Empty on the last page."`
 }
 
-// OneName names a global name in a path.
-type OneName struct {
-	Name string `path:"name"`
-}
-
 type putName struct {
-	Writing
-	OneName
+	param.Writing
+	param.OneName
 	Body struct {
 		Supervisor sup.Name    `json:"supervisor" minLength:"1" doc:"The supervisor of the child to name."`
 		Child      sup.ChildID `json:"child" minLength:"1"`
@@ -30,8 +26,8 @@ type putName struct {
 }
 
 type deleteName struct {
-	Writing
-	OneName
+	param.Writing
+	param.OneName
 }
 
 // nameRoutes registers the operations on global names (S43).
@@ -41,21 +37,21 @@ func (a *api) nameRoutes() {
 		Method: http.MethodGet, Path: "/v1/names", OperationID: "list-names",
 		Responses: refuses(asking), Summary: "List global names", Tags: tags,
 	}, func(ctx context.Context, in *struct {
-		Reading
+		param.Reading
 		Limit int    `query:"limit" minimum:"1" maximum:"1000" default:"1000"`
 		After string `query:"after" doc:"The next value from the previous page."`
 	}) (*read[nameList], error) {
-		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QueryNames, Limit: in.Limit, After: in.After})
+		ans, err := a.read(ctx, in.Reading, backend.Query{Kind: backend.QueryNames, Limit: in.Limit, After: in.After})
 		return answered(ans, nameList{append([]sup.NameInfo{}, ans.Names...), ans.Next}), err
 	})
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: path, OperationID: "get-name", Responses: refuses(asking, sup.CodeNameNotFound),
 		Summary: "Resolve a global name", Tags: tags,
 	}, func(ctx context.Context, in *struct {
-		Reading
-		OneName
+		param.Reading
+		param.OneName
 	}) (*read[sup.NameInfo], error) {
-		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QueryNames, Name: in.Name})
+		ans, err := a.read(ctx, in.Reading, backend.Query{Kind: backend.QueryNames, Name: in.Name})
 		if err != nil {
 			return nil, err
 		}
@@ -74,7 +70,7 @@ func (a *api) nameRoutes() {
 			return nil, err
 		}
 		is := sup.NameInfo{Name: in.Name, Supervisor: in.Body.Supervisor, Child: in.Body.Child}
-		if now, ok := a.after(ctx, done, node.Query{Kind: node.QueryNames, Name: in.Name}); ok {
+		if now, ok := a.after(ctx, done, backend.Query{Kind: backend.QueryNames, Name: in.Name}); ok {
 			is = now.Names[0]
 		}
 		return &struct{ Body sup.NameInfo }{is}, nil
@@ -98,9 +94,9 @@ func (a *api) namedMessageRoutes() {
 		Responses:   refuses(delivering, stopped, sup.CodeCallTimeout, sup.CodeNameNotFound),
 		Description: "Resolves the name, then calls that child.",
 	}, func(ctx context.Context, in *struct {
-		Writing
-		OneName
-		Traced
+		param.Writing
+		param.OneName
+		param.Traced
 		Body callMessage
 	}) (*struct{ Body reply }, error) {
 		who, err := a.named(ctx, in.Name)
@@ -116,9 +112,9 @@ func (a *api) namedMessageRoutes() {
 		Responses:   refuses(delivering, stopped, sup.CodeNameNotFound),
 		Description: "Resolves the name, then casts to that child.", DefaultStatus: http.StatusAccepted,
 	}, func(ctx context.Context, in *struct {
-		Writing
-		OneName
-		Traced
+		param.Writing
+		param.OneName
+		param.Traced
 		Body castMessage
 	}) (*struct{}, error) {
 		who, err := a.named(ctx, in.Name)
@@ -130,14 +126,14 @@ func (a *api) namedMessageRoutes() {
 }
 
 // named resolves a global name to its child.
-func (a *api) named(ctx context.Context, name string) (OneChild, error) {
-	ans, err := a.read(ctx, Reading{}, node.Query{Kind: node.QueryNames, Name: name})
+func (a *api) named(ctx context.Context, name string) (param.OneChild, error) {
+	ans, err := a.read(ctx, param.Reading{}, backend.Query{Kind: backend.QueryNames, Name: name})
 	if err != nil {
-		return OneChild{}, err
+		return param.OneChild{}, err
 	}
-	return OneChild{ans.Names[0].Supervisor, ans.Names[0].Child}, nil
+	return param.OneChild{ans.Names[0].Supervisor, ans.Names[0].Child}, nil
 }
 
-func (a *api) setName(ctx context.Context, w Writing, c fsm.SetName) (fsm.Outcome, error) {
+func (a *api) setName(ctx context.Context, w param.Writing, c fsm.SetName) (fsm.Outcome, error) {
 	return a.node.Do(ctx, fsm.Command{SetName: &c}, w.IdempotencyKey)
 }

@@ -5,8 +5,9 @@ import (
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/admin/internal/param"
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/internal/api/backend"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -20,8 +21,8 @@ func (a *api) nodeRoutes() {
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: "/v1/nodes", OperationID: "list-nodes", Responses: refuses(asking),
 		Summary: "List nodes", Tags: []string{"nodes"},
-	}, func(ctx context.Context, in *struct{ Reading }) (*read[nodeList], error) {
-		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QueryNodes})
+	}, func(ctx context.Context, in *struct{ param.Reading }) (*read[nodeList], error) {
+		ans, err := a.read(ctx, in.Reading, backend.Query{Kind: backend.QueryNodes})
 		if err != nil {
 			return nil, err
 		}
@@ -35,10 +36,10 @@ func (a *api) nodeRoutes() {
 		Method: http.MethodGet, Path: "/v1/nodes/{node}", OperationID: "get-node",
 		Responses: refuses(asking, sup.CodeNodeNotFound), Summary: "Get a node", Tags: []string{"nodes"},
 	}, func(ctx context.Context, in *struct {
-		Reading
+		param.Reading
 		Node sup.NodeName `path:"node"`
 	}) (*read[sup.NodeInfo], error) {
-		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QueryNode, Node: in.Node})
+		ans, err := a.read(ctx, in.Reading, backend.Query{Kind: backend.QueryNode, Node: in.Node})
 		if err != nil {
 			return nil, err
 		}
@@ -63,7 +64,7 @@ func (a *api) nodeRoutes() {
 				return nil, err
 			}
 			info := sup.NodeInfo{Name: in.Node, Drained: !op.undo}
-			if now, ok := a.after(ctx, done, node.Query{Kind: node.QueryNode, Node: in.Node}); ok {
+			if now, ok := a.after(ctx, done, backend.Query{Kind: backend.QueryNode, Node: in.Node}); ok {
 				info = *now.Node
 			}
 			return &struct{ Body sup.NodeInfo }{nodeView(info)}, nil
@@ -76,7 +77,7 @@ func (a *api) nodeRoutes() {
 		Description:   "Frees the node's name. Fails with node_in_use for servers, for nodes that are up or draining, and for nodes with volumes unless with_volumes is set.",
 		DefaultStatus: http.StatusNoContent, Metadata: map[string]any{needs: Admin},
 	}, func(ctx context.Context, in *struct {
-		Writing
+		param.Writing
 		Node        sup.NodeName `path:"node"`
 		Revoke      bool         `query:"revoke" doc:"Revoke the node's certificates, even if the node is already removed."`
 		WithVolumes bool         `query:"with_volumes" doc:"Remove the node even if it has the only current copy of a volume."`
@@ -97,12 +98,12 @@ func (a *api) nodeRoutes() {
 }
 
 type changeNode struct {
-	Writing
+	param.Writing
 	Node sup.NodeName `path:"node"`
 }
 
 type rebalance struct {
-	Writing
+	param.Writing
 	DryRun bool `query:"dry_run" doc:"Return the moves without making them."`
 	Max    int  `query:"max" minimum:"1" maximum:"1000" default:"1000" doc:"Maximum number of moves."`
 }
@@ -113,7 +114,7 @@ type moveList struct {
 
 func (a *api) rebalance(ctx context.Context, in *rebalance) (*struct{ Body moveList }, error) {
 	if in.DryRun {
-		ans, err := a.node.Read(ctx, node.Query{Kind: node.QueryRebalance, Limit: in.Max})
+		ans, err := a.node.Read(ctx, backend.Query{Kind: backend.QueryRebalance, Limit: in.Max})
 		return &struct{ Body moveList }{moveList{append([]sup.Move{}, ans.Moves...)}}, err
 	}
 	done, err := a.node.Do(ctx, fsm.Command{Rebalance: &fsm.Rebalance{Max: in.Max}}, in.IdempotencyKey)

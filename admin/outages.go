@@ -5,13 +5,14 @@ import (
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/admin/internal/param"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/textutil"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 func (a *api) outageRoutes() {
-	submit := func(ctx context.Context, in Writing, cmd fsm.Command) (*struct{}, error) {
+	submit := func(ctx context.Context, in param.Writing, cmd fsm.Command) (*struct{}, error) {
 		_, err := a.node.Do(ctx, cmd, in.IdempotencyKey)
 		return nil, err
 	}
@@ -33,7 +34,7 @@ func (a *api) outageRoutes() {
 			"its children have stopped. It keeps serving the API, and runs children again after its process restarts.",
 		Responses:     refuses(changing),
 		DefaultStatus: http.StatusNoContent, Metadata: map[string]any{needs: Admin},
-	}, func(ctx context.Context, in *struct{ Writing }) (*struct{}, error) {
+	}, func(ctx context.Context, in *struct{ param.Writing }) (*struct{}, error) {
 		return submit(ctx, in.Writing, fsm.Command{ShutdownCluster: &fsm.ShutdownCluster{}})
 	})
 }

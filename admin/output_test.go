@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/api/redact"
-	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -117,7 +117,7 @@ func plant(v reflect.Value, depth int) (planted int) {
 func TestDeclaredOutputIsRedacted(t *testing.T) {
 	t.Parallel()
 	total := 0
-	for _, response := range append(viewerResponses(t), reflect.TypeFor[node.Answer]()) {
+	for _, response := range append(viewerResponses(t), reflect.TypeFor[backend.Answer]()) {
 		v := reflect.New(response)
 		planted := plant(v.Elem(), 6)
 		if total += planted; planted == 0 {

@@ -5,11 +5,12 @@ import (
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/admin/internal/param"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 type transferLeadership struct {
-	Writing
+	param.Writing
 	To sup.NodeName `query:"to" maxLength:"63" doc:"The new leader. Defaults to any up-to-date server."`
 }
 

@@ -5,25 +5,26 @@ import (
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/admin/internal/param"
 	"github.com/supnode/supnode/fsm"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 type rollingRestart struct {
-	Writing
+	param.Writing
 	Supervisor sup.Name `path:"sup"`
 	Body       *sup.RestartOptions
 }
 
 type cancelRollout struct {
-	Writing
+	param.Writing
 	Supervisor sup.Name `path:"sup"`
 	Request    string   `query:"request" maxLength:"255" doc:"Cancel only the running or queued restart that was sent with this Idempotency-Key."`
 	StopJobs   bool     `query:"stop_jobs" doc:"Also stop and revert the jobs that the rollout has started."`
 }
 
 type scaleSet struct {
-	Writing
+	param.Writing
 	Supervisor sup.Name    `path:"sup"`
 	Set        sup.ChildID `path:"set" doc:"ID of the child with a count in the manifest."`
 	Force      bool        `query:"force" doc:"Stop a replica even if no other replica of its set serves."`

@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/admin/internal/param"
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/internal/api/backend"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 type listSchedules struct {
-	Reading
+	param.Reading
 	Supervisor sup.Name `query:"supervisor" doc:"Only the schedules of this supervisor."`
 	After      string   `query:"after" doc:"The next value from the previous page."`
 }
@@ -23,8 +24,8 @@ type scheduleList struct {
 }
 
 type controlSchedule struct {
-	Writing
-	OneChild
+	param.Writing
+	param.OneChild
 }
 
 type scheduleResult struct {
@@ -39,14 +40,14 @@ func (a *api) scheduleRoutes() {
 		Method: http.MethodGet, Path: "/v1/schedules", OperationID: "list-schedules", Summary: "List schedules", Tags: tags,
 		Responses: refuses(asking, sup.CodeSupervisorNotFound, sup.CodeOlderNodes),
 	}, func(ctx context.Context, in *listSchedules) (*read[scheduleList], error) {
-		ans, err := a.read(ctx, in.Reading, node.SchedulesQuery(sup.Key{Supervisor: in.Supervisor}, in.After))
+		ans, err := a.read(ctx, in.Reading, backend.SchedulesQuery(sup.Key{Supervisor: in.Supervisor}, in.After))
 		return answered(ans, scheduleList{append([]sup.ScheduleInfo{}, ans.Schedules...), ans.Next}), err
 	})
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: path, OperationID: "get-schedule", Summary: "Get a schedule and its history", Tags: tags,
 		Responses: refuses(asking, missing, stopped),
 	}, func(ctx context.Context, in *getChild) (*read[sup.ScheduleInfo], error) {
-		ans, err := a.read(ctx, in.Reading, node.SchedulesQuery(in.key(), ""))
+		ans, err := a.read(ctx, in.Reading, backend.SchedulesQuery(in.Key(), ""))
 		if err != nil {
 			return nil, err
 		}
@@ -71,7 +72,7 @@ func (a *api) scheduleRoutes() {
 			Method: http.MethodPost, Path: path + "/" + string(op.action), OperationID: string(op.action) + "-schedule", Tags: tags,
 			Summary: op.summary, Description: op.description, Responses: refuses(changing, missing, stopped),
 		}, func(ctx context.Context, in *controlSchedule) (*struct{ Body scheduleResult }, error) {
-			cmd := &fsm.ControlSchedule{Key: in.key(), Action: op.action}
+			cmd := &fsm.ControlSchedule{Key: in.Key(), Action: op.action}
 			done, err := a.node.Do(ctx, fsm.Command{ControlSchedule: cmd}, in.IdempotencyKey)
 			return &struct{ Body scheduleResult }{scheduleResult{done.Run}}, err
 		})

@@ -7,9 +7,10 @@ import (
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/admin/internal/param"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/secret"
-	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -19,18 +20,18 @@ type secretList struct {
 }
 
 type changeSecret struct {
-	Writing
-	OneName
+	param.Writing
+	param.OneName
 }
 
 type putSecret struct {
-	Writing
-	OneName
+	param.Writing
+	param.OneName
 	RawBody []byte `contentType:"application/octet-stream"`
 }
 
 type generateSecret struct {
-	Writing
+	param.Writing
 	Supervisor sup.Name `path:"sup"`
 	DryRun     bool     `query:"dry_run" doc:"Store nothing. For a new value, return SUP.0, a name that the dry run of an apply accepts."`
 	Compare    string   `query:"compare" doc:"With dry_run, name the variables that differ from this env_secret, which was generated for the same supervisor."`
@@ -44,11 +45,11 @@ func (a *api) secretRoutes() {
 		Method: http.MethodGet, Path: "/v1/secrets", OperationID: "list-secrets", Summary: "List secrets and their users", Tags: tags,
 		Responses: refuses(asking, sup.CodeOlderNodes),
 	}, func(ctx context.Context, in *struct {
-		Reading
+		param.Reading
 		Limit int    `query:"limit" minimum:"1" maximum:"200" default:"200"`
 		After string `query:"after" doc:"The next value from the previous page."`
 	}) (*read[secretList], error) {
-		q := node.SecretsQuery("")
+		q := backend.SecretsQuery("")
 		q.Limit, q.After = in.Limit, in.After
 		ans, err := a.read(ctx, in.Reading, q)
 		return answered(ans, secretList{append([]sup.SecretInfo{}, ans.Secrets...), ans.Next}), err
@@ -111,13 +112,13 @@ func (a *api) mayRemoveValue(ctx context.Context, name string) error {
 }
 
 // changeSecret submits a command and describes the secret afterwards, if it still can.
-func (a *api) changeSecret(ctx context.Context, w Writing, name string, cmd fsm.Command) (*struct{ Body sup.SecretInfo }, error) {
+func (a *api) changeSecret(ctx context.Context, w param.Writing, name string, cmd fsm.Command) (*struct{ Body sup.SecretInfo }, error) {
 	done, err := a.node.Do(ctx, cmd, w.IdempotencyKey)
 	if err != nil {
 		return nil, err
 	}
 	info := sup.SecretInfo{Name: cmp.Or(name, done.Secret)}
-	if now, ok := a.after(ctx, done, node.SecretsQuery(info.Name)); ok {
+	if now, ok := a.after(ctx, done, backend.SecretsQuery(info.Name)); ok {
 		info = now.Secrets[0]
 	}
 	info.ChangedVariables = done.Variables

@@ -5,7 +5,8 @@ import (
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
-	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/admin/internal/param"
+	"github.com/supnode/supnode/internal/api/backend"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -18,7 +19,7 @@ type newServer struct {
 }
 
 type oneServer struct {
-	Writing
+	param.Writing
 	Server sup.NodeName `path:"server" maxLength:"63"`
 }
 
@@ -31,8 +32,8 @@ func (a *api) serverRoutes() {
 		Method: http.MethodGet, Path: "/v1/servers", OperationID: "list-servers", Responses: refuses(asking),
 		Summary: "List servers and their health", Tags: []string{"servers"},
 		Description: "Returns the leader's view, or with consistency=stale this node's view, which needs no leader.",
-	}, func(ctx context.Context, in *struct{ Reading }) (*read[serverList], error) {
-		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QueryServers})
+	}, func(ctx context.Context, in *struct{ param.Reading }) (*read[serverList], error) {
+		ans, err := a.read(ctx, in.Reading, backend.Query{Kind: backend.QueryServers})
 		return answered(ans, serverList{append([]sup.ServerInfo{}, ans.Servers...)}), err
 	})
 	register(a, huma.Operation{
@@ -41,7 +42,7 @@ func (a *api) serverRoutes() {
 		Responses: refuses(changing, sup.CodeNodeInUse, sup.CodeNodeUnreachable), Summary: "Promote an agent to a server",
 		Description: "The node replicates the log, then becomes a voter once all other servers are up." + joinsLater,
 	}, func(ctx context.Context, in *struct {
-		Writing
+		param.Writing
 		Body newServer
 	}) (*struct{ Body sup.ServerInfo }, error) {
 		return a.joinServer(ctx, in.Writing, "add-server", in.Body.Name, a.node.AddServer)
@@ -71,7 +72,7 @@ func (a *api) serverRoutes() {
 }
 
 // joinServer runs an add or replace operation and responds with the server's state.
-func (a *api) joinServer(ctx context.Context, w Writing, op string, name sup.NodeName,
+func (a *api) joinServer(ctx context.Context, w param.Writing, op string, name sup.NodeName,
 	join func(context.Context, sup.NodeName) (sup.ServerInfo, error)) (*struct{ Body sup.ServerInfo }, error) {
 	info, err := once(ctx, a, w, []any{op, name}, func(ctx context.Context) (sup.ServerInfo, error) { return join(ctx, name) })
 	return &struct{ Body sup.ServerInfo }{info}, err

@@ -26,7 +26,7 @@ func follower(t *testing.T, nodes []*node.Node) (*testAPI, *node.Node) {
 		}
 		return leader != nil && other != nil
 	})
-	a, g, err := newAPI(other, Options{})
+	a, g, err := newAPI(memberOf(other), Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

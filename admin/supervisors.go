@@ -9,9 +9,10 @@ import (
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/admin/internal/param"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/manifest/warning"
-	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -21,21 +22,21 @@ type supervisorList struct {
 }
 
 type startSupervisor struct {
-	Writing
+	param.Writing
 	KeepData bool `query:"keep_data" doc:"Keep the checkpoints and dynamic children of a stopped supervisor of this name."`
 	Body     sup.Spec
 }
 
 type stopSupervisor struct {
-	Writing
+	param.Writing
 	Supervisor sup.Name `path:"sup"`
-	Stopping
+	param.Stopping
 	Reason   string `query:"reason" default:"shutdown" maxLength:"256" doc:"The reason to record in the event and the supervisor's status."`
 	KeepData bool   `query:"keep_data" doc:"Retain the checkpoints below a sub-supervisor that a manifest declares. Otherwise its stop deletes them."`
 }
 
 type getSupervisor struct {
-	Reading
+	param.Reading
 	Supervisor sup.Name `path:"sup"`
 }
 
@@ -57,10 +58,10 @@ func (a *api) supervisorRoutes() {
 		Method: http.MethodGet, Path: "/v1/supervisors", OperationID: "list-supervisors",
 		Responses: refuses(asking), Summary: "List supervisors", Tags: tags,
 	}, func(ctx context.Context, in *struct {
-		Reading
+		param.Reading
 		After string `query:"after" doc:"The next value from the previous page."`
 	}) (*read[supervisorList], error) {
-		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QuerySupervisors, After: in.After})
+		ans, err := a.read(ctx, in.Reading, backend.Query{Kind: backend.QuerySupervisors, After: in.After})
 		if err != nil {
 			return nil, err
 		}
@@ -74,7 +75,7 @@ func (a *api) supervisorRoutes() {
 		Method: http.MethodGet, Path: "/v1/supervisors/{sup}", OperationID: "get-supervisor",
 		Responses: refuses(asking, sup.CodeSupervisorNotFound), Summary: "Get a supervisor", Tags: tags,
 	}, func(ctx context.Context, in *getSupervisor) (*read[sup.Info], error) {
-		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QuerySupervisor, Supervisor: in.Supervisor})
+		ans, err := a.read(ctx, in.Reading, backend.Query{Kind: backend.QuerySupervisor, Supervisor: in.Supervisor})
 		if err != nil {
 			return nil, err
 		}
@@ -91,7 +92,7 @@ func (a *api) supervisorRoutes() {
 		Method: http.MethodGet, Path: "/v1/supervisors/{sup}/count", OperationID: "count-children",
 		Responses: refuses(asking, sup.CodeSupervisorNotFound), Summary: "Count a supervisor's children", Tags: tags,
 	}, func(ctx context.Context, in *getSupervisor) (*read[sup.Counts], error) {
-		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QueryCount, Supervisor: in.Supervisor})
+		ans, err := a.read(ctx, in.Reading, backend.Query{Kind: backend.QueryCount, Supervisor: in.Supervisor})
 		if err != nil {
 			return nil, err
 		}
@@ -102,7 +103,7 @@ func (a *api) supervisorRoutes() {
 func (a *api) startSupervisor(ctx context.Context, in *startSupervisor) (*created[sup.Info], error) {
 	spec := in.Body
 	if spec.Name == "" {
-		spec.Name = node.MadeName(in.IdempotencyKey)
+		spec.Name = backend.MadeName(in.IdempotencyKey)
 	}
 	spec, err := manifest(ctx, spec)
 	if err != nil {
@@ -119,7 +120,7 @@ func (a *api) startSupervisor(ctx context.Context, in *startSupervisor) (*create
 	}
 	info := spec.Shown()
 	info.Status, info.ChildCount, info.CreatedIndex = sup.StatusRunning, len(spec.Children), done.Index
-	if now, ok := a.after(ctx, done, node.Query{Kind: node.QuerySupervisor, Supervisor: spec.Name}); ok {
+	if now, ok := a.after(ctx, done, backend.Query{Kind: backend.QuerySupervisor, Supervisor: spec.Name}); ok {
 		info = asStarted(info, *now.Supervisor, done)
 	}
 	info.Warnings, _ = warning.Split(append(warnings, retainedKeys(done)...))
@@ -150,7 +151,7 @@ func (a *api) stopSupervisor(ctx context.Context, in *stopSupervisor) (*stopResp
 		return nil, err
 	}
 	info := sup.Info{Name: in.Supervisor, Status: sup.StatusStopped, Reason: in.Reason}
-	if now, ok := a.after(ctx, done, node.Query{Kind: node.QuerySupervisor, Supervisor: in.Supervisor}); ok {
+	if now, ok := a.after(ctx, done, backend.Query{Kind: backend.QuerySupervisor, Supervisor: in.Supervisor}); ok {
 		info = asStopped(*now.Supervisor, in.Reason, done)
 	}
 	return &stopResponse[sup.Info]{orphanNodes(done), supervisorView(info)}, nil
@@ -186,7 +187,7 @@ func reused(now sup.Info, done fsm.Outcome) bool { return now.CreatedIndex > don
 
 // after reads the state that a write produced, locally if this replica has caught up. It reports
 // false if the read fails; callers then respond from the outcome alone.
-func (a *api) after(ctx context.Context, done fsm.Outcome, q node.Query) (node.Answer, bool) {
+func (a *api) after(ctx context.Context, done fsm.Outcome, q backend.Query) (backend.Answer, bool) {
 	q.Stale = true
 	if ans, err := a.node.Read(ctx, q); err == nil && ans.Index >= done.Index {
 		return ans, true

@@ -8,17 +8,11 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/supnode/supnode/admin/internal/param"
+	"github.com/supnode/supnode/internal/api/httpclient"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )
-
-// Patience is the timeout parameter, which every operation accepts.
-type Patience struct {
-	Timeout string `query:"timeout" default:"10s" doc:"How long to wait for a leader before failing with no_leader." example:"10s"`
-}
-
-// MaxTimeout bounds ?timeout=.
-const MaxTimeout = 10 * time.Minute
 
 // declareTimeout adds the parameter to an operation whose input lacks it, because clients send it with
 // every request.
@@ -26,7 +20,7 @@ func declareTimeout(op *huma.Operation, schemas huma.Registry) {
 	if slices.ContainsFunc(op.Parameters, func(p *huma.Param) bool { return p.Name == "timeout" }) {
 		return
 	}
-	field := reflect.TypeFor[Patience]().Field(0)
+	field := reflect.TypeFor[param.Patience]().Field(0)
 	op.Parameters = append(op.Parameters, &huma.Param{
 		Name: "timeout", In: "query", Description: field.Tag.Get("doc"), Schema: huma.SchemaFromField(schemas, field, ""),
 	})
@@ -39,8 +33,8 @@ func withTimeout(r *http.Request) (*http.Request, *sup.Problem) {
 		return r, nil
 	}
 	d, err := time.ParseDuration(text)
-	if err != nil || d <= 0 || d > MaxTimeout {
-		return r, invalidAt("query.timeout", "invalid timeout %q: expected a positive duration up to %s, such as 10s", text, MaxTimeout)
+	if err != nil || d <= 0 || d > httpclient.MaxTimeout {
+		return r, invalidAt("query.timeout", "invalid timeout %q: expected a positive duration up to %s, such as 10s", text, httpclient.MaxTimeout)
 	}
 	return r.WithContext(node.WithLeaderTimeout(r.Context(), d)), nil
 }

@@ -21,9 +21,6 @@ const (
 	Admin    = sup.RoleAdmin
 )
 
-// Roles lists the roles from least to most privileged.
-var Roles = sup.Roles
-
 // needs is the operation metadata key for the required role. By default, reads need Viewer and writes
 // need Operator.
 const needs = "needs"

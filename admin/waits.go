@@ -6,12 +6,13 @@ import (
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
-	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/admin/internal/param"
+	"github.com/supnode/supnode/internal/api/backend"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 type getWait struct {
-	Reading
+	param.Reading
 	Supervisor sup.Name `path:"sup"`
 	Request    string   `query:"request" maxLength:"255" doc:"Idempotency-Key of a request to this supervisor or to one of its children. Default: the operation in progress."`
 }
@@ -23,7 +24,7 @@ func (a *api) waitRoutes() {
 		Description: "Names the blocking child and the command that ends the wait. The result is empty if the request is not pending.",
 		Responses:   refuses(asking, sup.CodeSupervisorNotFound, sup.CodeOlderNodes),
 	}, func(ctx context.Context, in *getWait) (*read[sup.Wait], error) {
-		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QuerySupervisor, Supervisor: in.Supervisor, Request: &in.Request})
+		ans, err := a.read(ctx, in.Reading, backend.Query{Kind: backend.QuerySupervisor, Supervisor: in.Supervisor, Request: &in.Request})
 		if err != nil {
 			return nil, err
 		}

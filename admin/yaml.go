@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/internal/api/httpclient"
 	"github.com/supnode/supnode/internal/manifest/yamlfile"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -52,13 +53,13 @@ func (a *api) parseManifest(ctx context.Context, source string) (parsed parsedMa
 		return parsed, err
 	}
 	text := file.JSON()
-	if len(text) > MaxBody {
+	if len(text) > httpclient.MaxBody {
 		return parsed, &sup.Problem{
-			Code: sup.CodePayloadTooLarge, Bound: MaxBody,
-			Detail: fmt.Sprintf("the manifest exceeds %d bytes as JSON", MaxBody),
+			Code: sup.CodePayloadTooLarge, Bound: httpclient.MaxBody,
+			Detail: fmt.Sprintf("the manifest exceeds %d bytes as JSON", httpclient.MaxBody),
 		}
 	}
-	spec, fields := ParseManifest(text)
+	spec, fields := parseManifest(text)
 	if spec.Name == "" && len(fields) == 0 {
 		fields = []sup.FieldError{{Location: "name", Message: "this field is required"}}
 	}

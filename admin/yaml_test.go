@@ -38,7 +38,7 @@ func TestParseManifest(t *testing.T) {
 
 func TestPublishedManifestSchema(t *testing.T) {
 	t.Parallel()
-	text, err := ManifestSchema()
+	text, err := manifestSchema()
 	var schema struct{ Definitions map[string]any }
 	if err != nil || json.Unmarshal(text, &schema) != nil {
 		t.Fatalf("%v: %s", err, text)

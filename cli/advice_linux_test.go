@@ -18,7 +18,9 @@ import (
 func (r consoleRig) begin(words string, command ...string) (printed *transcript, status func() int) {
 	printed = new(transcript)
 	ended := make(chan int, 1)
-	go func() { ended <- cli.Run(r.Context(), r.args(words, command...), cli.IO{Out: printed, Err: printed}) }()
+	go func() {
+		ended <- new(cli.Program).Run(r.Context(), r.args(words, command...), cli.IO{Out: printed, Err: printed})
+	}()
 	return printed, func() int {
 		await.True(r.T, words+" has ended", func() bool { return len(ended) > 0 })
 		return <-ended

@@ -49,7 +49,7 @@ func run(t *testing.T, line, stdin string) (status int, stdout, stderr string) {
 		args = append(args, m[1]+m[2])
 	}
 	var out, err bytes.Buffer
-	status = Run(context.Background(), args, IO{In: strings.NewReader(stdin), Out: &out, Err: &err})
+	status = new(Program).Run(context.Background(), args, IO{In: strings.NewReader(stdin), Out: &out, Err: &err})
 	return status, out.String(), err.String()
 }
 
@@ -232,7 +232,7 @@ func TestFollowContinuesUntilInterrupted(t *testing.T) {
 	defer s.Close()
 	out := &watched{upon: "node_left", then: interrupt}
 	var errs bytes.Buffer
-	status := Run(ctx, []string{"events", "--follow", "--since", "7", "--addr", s.URL}, IO{In: strings.NewReader(""), Out: out, Err: &errs})
+	status := new(Program).Run(ctx, []string{"events", "--follow", "--since", "7", "--addr", s.URL}, IO{In: strings.NewReader(""), Out: out, Err: &errs})
 	want := "2026-01-02\n03:04:05.000  node_joined            n1\n03:04:06.000  node_left              n1\n"
 	if status != 0 || out.String() != want || strings.ReplaceAll(errs.String(), s.URL, "NODE") != "supnode: connection to NODE lost: event stream ended; retrying\n" {
 		t.Errorf("%d\n%s%s", status, out, &errs)

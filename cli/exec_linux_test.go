@@ -68,7 +68,7 @@ func (r consoleRig) args(words string, command ...string) []string {
 func (r consoleRig) expect(status int, in io.Reader, words string, command ...string) (stdout, stderr string) {
 	r.Helper()
 	var out, errs bytes.Buffer
-	if got := cli.Run(r.Context(), r.args(words, command...), cli.IO{In: in, Out: &out, Err: &errs}); got != status {
+	if got := new(cli.Program).Run(r.Context(), r.args(words, command...), cli.IO{In: in, Out: &out, Err: &errs}); got != status {
 		r.Fatalf("%s %q: got status %d, want %d: %s", words, command, got, status, &errs)
 	}
 	return out.String(), errs.String()
@@ -89,7 +89,7 @@ func (r consoleRig) daemon(ctx context.Context, child string) (wait func() (stde
 	ended := make(chan int, 1)
 	go func() {
 		args := r.args("exec "+child, "/bin/sh", "-c", `setsid sh -c 'echo $$; exec sleep 999' & exec sleep 999`)
-		ended <- cli.Run(ctx, args, cli.IO{In: endless{}, Out: &out, Err: &errs})
+		ended <- new(cli.Program).Run(ctx, args, cli.IO{In: endless{}, Out: &out, Err: &errs})
 	}()
 	out.await(r.T, "\n")
 	pid, err := strconv.Atoi(strings.TrimSpace(out.String()))
@@ -248,7 +248,7 @@ func TestExecDrivesPsqlOnATerminal(t *testing.T) {
 		"--env PSQL_HISTORY=/dev/null --env PATH=%[2]s:/usr/bin:/bin --stop-signal SIGQUIT", dir, bin), "/bin/sh", "-c",
 		as+"initdb --no-sync --no-locale -U postgres -D data && exec "+as+"postgres -D data -h '' -k $PWD")
 	await.True(t, "the server is ready", func() bool {
-		return cli.Run(t.Context(), r.args("exec db", "pg_isready"), cli.IO{Out: io.Discard, Err: io.Discard}) == 0
+		return new(cli.Program).Run(t.Context(), r.args("exec db", "pg_isready"), cli.IO{Out: io.Discard, Err: io.Discard}) == 0
 	})
 
 	screen, tty := openTerminal(t)

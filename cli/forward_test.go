@@ -17,6 +17,7 @@ import (
 
 	"github.com/supnode/supnode/admin"
 	"github.com/supnode/supnode/cli"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
@@ -84,7 +85,7 @@ func TestForwardFollowsCommand(t *testing.T) {
 	var words strings.Builder
 	ended := make(chan int, 1)
 	go func() {
-		ended <- cli.Run(ctx, []string{"forward", "0", fmt.Sprintf("database:%d", port), "--addr", server.URL, "--timeout", "30s"}, cli.IO{Out: says, Err: &words})
+		ended <- new(cli.Program).Run(ctx, []string{"forward", "0", fmt.Sprintf("database:%d", port), "--addr", server.URL, "--timeout", "30s"}, cli.IO{Out: says, Err: &words})
 	}()
 	defer func() {
 		stop()
@@ -122,7 +123,7 @@ func TestForwardFollowsCommand(t *testing.T) {
 	}
 	soon, enough := context.WithTimeout(t.Context(), 4*time.Second)
 	defer enough()
-	if _, err := c.Node(through).Connect(lateContext{soon}, supervisor.Key{Supervisor: "pool", Child: "db"}, "", machine.Base(1)+1); !errors.As(err, new(*supervisor.NotListeningError)) {
+	if _, err := backend.Of(c.Node(through)).Connect(lateContext{soon}, supervisor.Key{Supervisor: "pool", Child: "db"}, "", machine.Base(1)+1); !errors.As(err, new(*supervisor.NotListeningError)) {
 		t.Errorf("port without a listener: %v", err)
 	}
 	c.Kill(first)

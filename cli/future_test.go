@@ -49,7 +49,7 @@ func runAgainst(t *testing.T, addr, line string) (status int, output string) {
 	ctx, cancel := context.WithTimeout(t.Context(), await.Timeout)
 	defer cancel()
 	var out strings.Builder
-	status = cli.Run(ctx, strings.Fields("--addr "+addr+" "+line), cli.IO{Out: &out, Err: &out})
+	status = new(cli.Program).Run(ctx, strings.Fields("--addr "+addr+" "+line), cli.IO{Out: &out, Err: &out})
 	return status, out.String()
 }
 

@@ -93,7 +93,7 @@ func (h *testHost) start(config string, wrapper ...string) (process *os.Process,
 // run runs the CLI and returns an error unless its status and output match the regular expression.
 func (h *testHost) run(want, command string) error {
 	var out strings.Builder
-	status := cli.Run(h.Context(), strings.Fields(command), cli.IO{Out: &out, Err: &out})
+	status := new(cli.Program).Run(h.Context(), strings.Fields(command), cli.IO{Out: &out, Err: &out})
 	if got := fmt.Sprint(status, " ", out.String()); !regexp.MustCompile("(?s)^" + want).MatchString(got) {
 		return fmt.Errorf("%s: got %q, want %q", command, got, want)
 	}
@@ -214,7 +214,7 @@ func TestReverseProxy(t *testing.T) {
 	done := make(chan int)
 	go func() {
 		command := fmt.Sprintf("forward %s shop/db/echo:%d%s/supnode", h.addr(7), h.base+6, via)
-		done <- cli.Run(ctx, strings.Fields(command), cli.IO{Out: io.Discard, Err: t.Output()})
+		done <- new(cli.Program).Run(ctx, strings.Fields(command), cli.IO{Out: io.Discard, Err: t.Output()})
 	}()
 	defer func() { stop(); <-done }()
 	await.Nil(t, "forward reaches the command", func() error {

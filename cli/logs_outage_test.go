@@ -38,7 +38,7 @@ func TestLogsAreFoundIfNoServerKnowsTheChildren(t *testing.T) {
 		"shop/db":    "hi\n",
 	} {
 		var out bytes.Buffer
-		status := Run(t.Context(), []string{"logs", target, "--addr", s.URL}, IO{Out: &out, Err: &out})
+		status := new(Program).Run(t.Context(), []string{"logs", target, "--addr", s.URL}, IO{Out: &out, Err: &out})
 		if waits := leaderReads.Swap(0); status != 0 || out.String() != want || waits > 1 {
 			t.Errorf("%s: status %d after %d waits for a leader:\n%s", target, status, waits, &out)
 		}

@@ -84,7 +84,7 @@ func TestInterruptEndsFollowedLog(t *testing.T) {
 	}))
 	defer s.Close()
 	var out, err bytes.Buffer
-	status := Run(ctx, []string{"children", "logs", "pool", "a", "-f", "--addr", s.URL}, IO{Out: writing{&out, cancel}, Err: &err})
+	status := new(Program).Run(ctx, []string{"children", "logs", "pool", "a", "-f", "--addr", s.URL}, IO{Out: writing{&out, cancel}, Err: &err})
 	if status != 0 || out.String() != "one\n" || err.Len() > 0 {
 		t.Errorf("%d %q %q", status, out.String(), err.String())
 	}

@@ -101,7 +101,7 @@ func TestFailingAddressIsTriedOncePerCommand(t *testing.T) {
 		fmt.Fprint(w, `{"leader": "n1", "nodes": [], "supervisors": [], "next": ""}`)
 	}))
 	defer good.Close()
-	status := cli.Run(t.Context(), []string{"status", "--addr", bad.URL + "," + good.URL}, cli.IO{Out: io.Discard, Err: t.Output()})
+	status := new(cli.Program).Run(t.Context(), []string{"status", "--addr", bad.URL + "," + good.URL}, cli.IO{Out: io.Discard, Err: t.Output()})
 	if status != 0 || attempts.Load() != 1 {
 		t.Errorf("status %d after %d attempts at the failing address, want 0 and 1", status, attempts.Load())
 	}
@@ -111,7 +111,7 @@ func TestCompressedBackupIsNotCalledCorrupt(t *testing.T) {
 	t.Parallel()
 	var backup, errs bytes.Buffer
 	gzip.NewWriter(&backup).Close()
-	status := cli.Run(t.Context(), []string{"snapshot", "inspect", "-"}, cli.IO{In: &backup, Out: io.Discard, Err: &errs})
+	status := new(cli.Program).Run(t.Context(), []string{"snapshot", "inspect", "-"}, cli.IO{In: &backup, Out: io.Discard, Err: &errs})
 	if status != 1 || !strings.HasSuffix(errs.String(), "decompress it first\n") {
 		t.Errorf("status %d: %s", status, &errs)
 	}

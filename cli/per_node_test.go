@@ -31,7 +31,7 @@ func TestPerNodeCommandWithRecheck(t *testing.T) {
 	run := func(stdin string, args ...string) string {
 		t.Helper()
 		var out bytes.Buffer
-		if cli.Run(t.Context(), append(args, "--addr", c.AdminURL(names[0])), cli.IO{In: strings.NewReader(stdin), Out: &out, Err: &out}) != 0 {
+		if new(cli.Program).Run(t.Context(), append(args, "--addr", c.AdminURL(names[0])), cli.IO{In: strings.NewReader(stdin), Out: &out, Err: &out}) != 0 {
 			t.Fatalf("%v: %s", args, &out)
 		}
 		return out.String()

@@ -19,6 +19,7 @@ import (
 
 	"github.com/supnode/supnode/cli"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
@@ -62,7 +63,7 @@ func newShop(t *testing.T, servers, agents int) *shop {
 
 func (s *shop) run(stdin string, args ...string) (output string, ok bool) {
 	var out, errs bytes.Buffer
-	status := cli.Run(s.t.Context(), append(args, "--addr", s.AdminURL("n1")), cli.IO{In: strings.NewReader(stdin), Out: &out, Err: &errs})
+	status := new(cli.Program).Run(s.t.Context(), append(args, "--addr", s.AdminURL("n1")), cli.IO{In: strings.NewReader(stdin), Out: &out, Err: &errs})
 	return out.String() + errs.String(), status == 0
 }
 
@@ -249,11 +250,11 @@ func TestUnusablePortsAreRefusedOrReported(t *testing.T) {
 	}
 
 	// The manifest of a config file is not checked with the nodes, so they retry.
-	stopped, err := s.Node("n1").Read(t.Context(), node.Query{Kind: node.QueryManifest, Supervisor: "other", Revision: new(uint64(1))})
+	stopped, err := backend.Of(s.Node("n1")).Read(t.Context(), backend.Query{Kind: backend.QueryManifest, Supervisor: "other", Revision: new(uint64(1))})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.Node("n1").Do(t.Context(), fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: *stopped.Manifest, Once: true}}, ""); err != nil {
+	if _, err := backend.Of(s.Node("n1")).Do(t.Context(), fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: *stopped.Manifest, Once: true}}, ""); err != nil {
 		t.Fatal(err)
 	}
 	warns := func() bool {
@@ -312,7 +313,7 @@ func TestEndpointsListRunningReplicas(t *testing.T) {
 			t.Errorf("%s: got %s, %v; want %s", query, page, err, want)
 		}
 	}
-	child, err := s.Node("n1").Read(t.Context(), node.Query{Kind: node.QueryChild, Supervisor: "shop", Child: "web.1"})
+	child, err := backend.Of(s.Node("n1")).Read(t.Context(), backend.Query{Kind: backend.QueryChild, Supervisor: "shop", Child: "web.1"})
 	if err != nil || child.Child.RestartCount != 0 || child.Child.Status != supervisor.StatusRunning {
 		t.Errorf("a change of labels restarted the child: %+v, %v", child.Child, err)
 	}

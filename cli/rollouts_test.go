@@ -33,7 +33,7 @@ func (s *server) background(ctx context.Context, line string) func() string {
 	done := make(chan string, 1)
 	go func() {
 		var errs strings.Builder
-		cli.Run(ctx, append(strings.Fields(line), "--addr", s.admin), cli.IO{Out: io.Discard, Err: &errs})
+		new(cli.Program).Run(ctx, append(strings.Fields(line), "--addr", s.admin), cli.IO{Out: io.Discard, Err: &errs})
 		done <- errs.String()
 	}()
 	return func() string { return <-done }

@@ -76,7 +76,7 @@ func TestJobStreams(t *testing.T) {
 		var shown transcript
 		ended := make(chan int)
 		go func() {
-			ended <- cli.Run(ctx, r.args("run "+name+" --wait --node n2 --dir "+dir, "/bin/sh", "-c", script), cli.IO{In: in, Out: &shown, Err: io.Discard})
+			ended <- new(cli.Program).Run(ctx, r.args("run "+name+" --wait --node n2 --dir "+dir, "/bin/sh", "-c", script), cli.IO{In: in, Out: &shown, Err: io.Discard})
 		}()
 		shown.await(t, "started")
 		leave()
@@ -137,7 +137,7 @@ func TestJobStreamsTimeOut(t *testing.T) {
 		go func() {
 			defer func() { ended <- struct{}{} }()
 			var out, errs transcript
-			status := cli.Run(t.Context(), c.rig.args(c.words, "/bin/sh", "-c", "cat; echo done"), cli.IO{In: c.in, Out: &out, Err: &errs})
+			status := new(cli.Program).Run(t.Context(), c.rig.args(c.words, "/bin/sh", "-c", "cat; echo done"), cli.IO{In: c.in, Out: &out, Err: &errs})
 			if status != c.status || out.String() != c.out || !strings.Contains(errs.String(), c.stderr) {
 				t.Errorf("%s: got %d, %q and %q", c.words, status, &out, &errs)
 			}

@@ -44,7 +44,7 @@ func TestOneOffCommands(t *testing.T) {
 	var shown transcript
 	ended := make(chan int)
 	go func() {
-		ended <- cli.Run(ctx, r.args("run --from shop", "sh", "-c", "echo started; sleep 999"), cli.IO{Out: &shown, Err: io.Discard})
+		ended <- new(cli.Program).Run(ctx, r.args("run --from shop", "sh", "-c", "echo started; sleep 999"), cli.IO{Out: &shown, Err: io.Discard})
 	}()
 	shown.await(t, "started")
 	interrupt()
@@ -103,7 +103,7 @@ func TestOneOffCommandWaitsForASlowPipe(t *testing.T) {
 	var out, errs transcript
 	ended := make(chan int, 1)
 	go func() {
-		ended <- cli.Run(t.Context(), r.args("run --from shop", "cat"), cli.IO{In: slow, Out: &out, Err: &errs})
+		ended <- new(cli.Program).Run(t.Context(), r.args("run --from shop", "cat"), cli.IO{In: slow, Out: &out, Err: &errs})
 	}()
 	errs.await(t, "stdin")
 	io.WriteString(producer, "dump")
@@ -173,14 +173,14 @@ func TestOneOffCommandNamesTheStartThatItWaitsFor(t *testing.T) {
 	var deploy, out, errs transcript
 	ended := make(chan int, 2)
 	go func() {
-		ended <- cli.Run(t.Context(), r.args("apply --watch 0 "+manifest), cli.IO{Out: &deploy, Err: &deploy})
+		ended <- new(cli.Program).Run(t.Context(), r.args("apply --watch 0 "+manifest), cli.IO{Out: &deploy, Err: &deploy})
 	}()
 	await.True(t, "the migration has begun", func() bool {
 		children, _ := r.expect(0, nil, "ps shop")
 		return strings.Contains(children, "shop/migrate")
 	})
 	go func() {
-		ended <- cli.Run(t.Context(), r.args("run --from shop/web", "sh", "-c", "echo done"), cli.IO{Out: &out, Err: &errs})
+		ended <- new(cli.Program).Run(t.Context(), r.args("run --from shop/web", "sh", "-c", "echo done"), cli.IO{Out: &out, Err: &errs})
 	}()
 	errs.await(t, "waiting: shop/migrate is starting")
 	expect.NoError(t, os.WriteFile(migrated, nil, 0o644))

@@ -59,7 +59,7 @@ func TestControlCharactersAreEscapedOnTerminal(t *testing.T) {
 		{"sup show pool -o json", asJSON, "{\n  \"name\": \"a\u202eb\u009bc\x7f\"\n}\n"},
 	} {
 		screen, tty := terminal(t)
-		if status := Run(context.Background(), strings.Fields(c.line), IO{In: strings.NewReader(""), Out: tty, Err: io.Discard}); status != 0 {
+		if status := new(Program).Run(context.Background(), strings.Fields(c.line), IO{In: strings.NewReader(""), Out: tty, Err: io.Discard}); status != 0 {
 			t.Errorf("%s: %d", c.line, status)
 		}
 		all := make([]byte, len(c.shown)+strings.Count(c.shown, "\n"))

@@ -27,7 +27,7 @@ func putSecret(t *testing.T, in io.Reader, flags ...string) (status int, value, 
 		io.WriteString(w, `{"name": "db", "version": 1, "key": "k"}`)
 	}))
 	var errs bytes.Buffer
-	status = Run(t.Context(), append([]string{"secrets", "put", "db", "--addr", s.URL}, flags...), IO{In: in, Out: io.Discard, Err: &errs})
+	status = new(Program).Run(t.Context(), append([]string{"secrets", "put", "db", "--addr", s.URL}, flags...), IO{In: in, Out: io.Discard, Err: &errs})
 	s.Close()
 	close(sent)
 	return status, string(<-sent), errs.String()

@@ -13,7 +13,7 @@ import (
 func (s *server) putSecret(name, value string, flags ...string) (status int, printed string) {
 	var out bytes.Buffer
 	line := append([]string{"secrets", "put", name, "--addr", s.admin}, flags...)
-	status = cli.Run(s.t.Context(), line, cli.IO{In: strings.NewReader(value), Out: &out, Err: &out})
+	status = new(cli.Program).Run(s.t.Context(), line, cli.IO{In: strings.NewReader(value), Out: &out, Err: &out})
 	return status, out.String()
 }
 
@@ -59,7 +59,7 @@ func TestSecretsImport(t *testing.T) {
 		t.Helper()
 		var out bytes.Buffer
 		line := []string{"secrets", "import", "-", "--prefix", "shop-", "--addr", s.admin}
-		status := cli.Run(t.Context(), line, cli.IO{In: strings.NewReader(text), Out: &out, Err: &out})
+		status := new(cli.Program).Run(t.Context(), line, cli.IO{In: strings.NewReader(text), Out: &out, Err: &out})
 		if status != wantStatus || !strings.Contains(out.String(), want) || strings.Contains(out.String(), "hunter") {
 			t.Errorf("status %d, want %d and %q:\n%s", status, wantStatus, want, &out)
 		}

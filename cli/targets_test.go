@@ -16,7 +16,7 @@ func (s *server) firstLine(line string) string {
 	r, w := io.Pipe()
 	go func() {
 		defer w.Close()
-		cli.Run(ctx, append(strings.Fields(line), "--addr", s.admin), cli.IO{Out: w, Err: w})
+		new(cli.Program).Run(ctx, append(strings.Fields(line), "--addr", s.admin), cli.IO{Out: w, Err: w})
 	}()
 	first, _ := bufio.NewReader(r).ReadString('\n')
 	cancel()

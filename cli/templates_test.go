@@ -42,7 +42,7 @@ func TestRunPrintsTheSameAsTheTemplates(t *testing.T) {
 	t.Parallel()
 	for _, args := range []string{"--help", "-v", "run --help", "sup --help", "rm --help"} {
 		var out strings.Builder
-		Run(t.Context(), strings.Fields(args), IO{In: strings.NewReader(""), Out: &out, Err: &out})
+		new(Program).Run(t.Context(), strings.Fields(args), IO{In: strings.NewReader(""), Out: &out, Err: &out})
 		if want := executeExtended(t, args, func(*cobra.Command) {}); out.String() != want {
 			t.Errorf("%s: Run prints\n%s\nand Command prints\n%s", args, &out, want)
 		}

@@ -30,7 +30,7 @@ func TestOutputExplainsItself(t *testing.T) {
 	} {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, c.response) }))
 		var out bytes.Buffer
-		status := Run(t.Context(), append(strings.Fields(c.command), "--addr", s.URL), IO{Out: &out, Err: &out})
+		status := new(Program).Run(t.Context(), append(strings.Fields(c.command), "--addr", s.URL), IO{Out: &out, Err: &out})
 		s.Close()
 		if status != 0 || !strings.Contains(out.String(), c.want) {
 			t.Errorf("%s: status %d, want %q in\n%s", c.command, status, c.want, &out)

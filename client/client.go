@@ -111,8 +111,9 @@ func (c *Client) Close() {
 	c.http.Close()
 }
 
-// HTTP returns the underlying transport, for routes that have no typed method.
-func (c *Client) HTTP() *httpclient.Client { return c.http }
+func init() {
+	httpclient.Of = func(c any) *httpclient.Client { return c.(*Client).http }
+}
 
 // WithIdempotencyKey sets the key of the write or message sent with ctx. A program that repeats the
 // request with the same key within 24 hours, even after a restart, gets the original result. Use
@@ -123,15 +124,6 @@ func WithIdempotencyKey(ctx context.Context, key string) context.Context {
 
 // AtOnce makes stops, terminations and restarts requested with ctx kill the children immediately.
 func AtOnce(ctx context.Context) context.Context { return reqctx.WithAtOnce(ctx) }
-
-type responseHookKey struct{}
-
-// WithResponseHook calls hook with the HTTP result of each request sent with ctx, including every
-// retry and every page of a list. It gives access to headers and to fields that the typed results
-// omit. The hook runs on the caller's goroutine. It is not called for event streams.
-func WithResponseHook(ctx context.Context, hook func(httpclient.Answer, error)) context.Context {
-	return context.WithValue(ctx, responseHookKey{}, hook)
-}
 
 // transient reports whether err may go away without a change to the configuration.
 func transient(err error) bool { return httpclient.Passing(err) && !httpclient.Untrusted(err) }
@@ -233,7 +225,7 @@ func (c *Client) send(ctx context.Context, r request) (answer httpclient.Answer,
 	}
 	ctx, cancel := c.untilClosed(ctx)
 	defer cancel()
-	hook, _ := ctx.Value(responseHookKey{}).(func(httpclient.Answer, error))
+	hook := httpclient.ResponseHook(ctx)
 	var firstFailure time.Time
 	uncertain := false
 	// A busy node may reject a retry without looking up its key, which settles nothing.

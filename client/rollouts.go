@@ -6,8 +6,6 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-var _ supervisor.RolloutCluster = (*Client)(nil)
-
 // RollingRestart implements [supervisor.Handle.RollingRestart].
 func (c *Client) RollingRestart(ctx context.Context, n supervisor.Name, o supervisor.RestartOptions) (supervisor.RolloutInfo, error) {
 	return fetch[supervisor.RolloutInfo](ctx, c, post("supervisors", string(n), "restart").with(o))

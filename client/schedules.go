@@ -6,8 +6,6 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-var _ supervisor.ScheduleCluster = (*Client)(nil)
-
 // Schedules lists the schedules of a supervisor, or of all supervisors if n is empty.
 func (c *Client) Schedules(ctx context.Context, n supervisor.Name) ([]supervisor.ScheduleInfo, error) {
 	return fetchAll[supervisor.ScheduleInfo](ctx, c, get("schedules").param("supervisor", string(n)))

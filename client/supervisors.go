@@ -11,8 +11,6 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-var _ supervisor.HistoryCluster = (*Client)(nil)
-
 type changeList struct{ Changes []supervisor.Change }
 
 // StartSupervisor implements [supervisor.Start]. The node that receives the request becomes the

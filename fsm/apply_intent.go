@@ -70,7 +70,7 @@ func (s *State) intentOfStart(c *StartSupervisor) Intent {
 func (s *State) intentOfApply(c *ApplyManifest) Intent { return s.intentOfManifest(&c.Spec) }
 
 func (s *State) intentOfRollback(c *Rollback) Intent {
-	if apply, p := s.ResolveRollback(c); p == nil {
+	if apply, p := s.resolveRollback(c); p == nil {
 		return s.intentOfApply(apply)
 	}
 	return Intent{}

@@ -57,7 +57,7 @@ func TestStepLimitStopsOnlyTheLoopingTree(t *testing.T) {
 func TestStepLimitAllowsLargestTree(t *testing.T) {
 	w := newWorld(t)
 	m := sup.Spec{Name: "app", Strategy: sup.OneForAll}
-	for i := range searchSize(maxSteps*2/3, maxSteps*2/3, MaxSupervisors-1) {
+	for i := range searchSize(maxSteps*2/3, maxSteps*2/3, maxSupervisors-1) {
 		m.Children = append(m.Children, sup.ChildSpec{ID: sup.ChildID(fmt.Sprint("s", i)), Supervisor: &sup.Spec{}})
 	}
 	w.s.Apply(w.s.index+1, Entry{Commands: []Command{{StartSupervisor: &StartSupervisor{Spec: m.WithDefaults()}}}})

@@ -54,10 +54,10 @@ func (tx *txn) stage(r *Request, c *Stage) Result {
 	switch {
 	case c.After != tx.Staged(r.Key): // the part is repeated or out of order
 		return stale()
-	case upload == nil && tx.staged.Len() >= MaxStaged:
-		return refused(busy("too many large manifests are being uploaded; try again in a moment", MaxStaged))
+	case upload == nil && tx.staged.Len() >= maxStaged:
+		return refused(busy("too many large manifests are being uploaded; try again in a moment", maxStaged))
 	case upload == nil:
-		upload = &staged{Key: r.Key, Hash: r.Hash, Children: make([]sup.ChildSpec, 0, max(min(c.Of, MaxChildren), 0))}
+		upload = &staged{Key: r.Key, Hash: r.Hash, Children: make([]sup.ChildSpec, 0, max(min(c.Of, maxChildren), 0))}
 		ordered.Add(&tx.staged, upload)
 	case !bytes.Equal(upload.Hash, r.Hash):
 		return refused(keyReused())

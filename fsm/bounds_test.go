@@ -81,7 +81,7 @@ func TestApplyQuotaCountsAddedChildren(t *testing.T) {
 	w.ask(Command{StartSupervisor: &StartSupervisor{Spec: pool, Home: "n1"}})
 	w.settle()
 	same, more := spec("pool", childOf("w1#2"), childOf("db{;d1,d2}")), spec("pool", childOf("db{;d1}"), childOf("more{;}"))
-	w.s.running = MaxSupervisors
+	w.s.running = maxSupervisors
 	if _, p := w.s.Changes(&same); p != nil {
 		t.Errorf("Changes of a manifest that adds no supervisor = %v at the limit, want no problem", p)
 	}
@@ -147,7 +147,7 @@ func TestFullQueueIsBusy(t *testing.T) {
 	w := newWorld(t)
 	w.register("n1")
 	w.ask(Command{StartSupervisor: &StartSupervisor{Spec: spec("pool", child("w0", sup.Permanent))}})
-	for i := range MaxQueue {
+	for i := range maxQueue {
 		cs := child(sup.ChildID(fmt.Sprintf("x%d", i)), sup.Permanent)
 		w.s.Apply(w.s.index+1, Entry{Commands: []Command{{StartChild: &StartChild{Supervisor: "pool", Spec: &cs}}}})
 	}
@@ -157,9 +157,9 @@ func TestFullQueueIsBusy(t *testing.T) {
 	switch r := a.Results[0]; {
 	case r.Status != Refused:
 		t.Fatalf("a request to a full queue: got %+v, want a refusal", r)
-	case r.Problem.Code != sup.CodeBusy || r.Problem.Bound != MaxQueue:
+	case r.Problem.Code != sup.CodeBusy || r.Problem.Bound != maxQueue:
 		t.Fatalf("a request to a full queue: got %s with the bound %d, want %s with %d",
-			r.Problem.Code, r.Problem.Bound, sup.CodeBusy, MaxQueue)
+			r.Problem.Code, r.Problem.Bound, sup.CodeBusy, maxQueue)
 	}
 	w.startAll()
 	a = w.apply(c)
@@ -167,7 +167,7 @@ func TestFullQueueIsBusy(t *testing.T) {
 		t.Fatalf("result is %+v", a.Results[0])
 	}
 	w.settle()
-	if n := w.s.Counts("pool").Active; n != MaxQueue+2 {
+	if n := w.s.Counts("pool").Active; n != maxQueue+2 {
 		t.Fatalf("%d children run", n)
 	}
 }

@@ -187,7 +187,7 @@ func (s *State) checkRequests(waits map[string]int) error {
 			born = r.Born
 		}
 	}
-	if s.requests.len() > MaxKeys {
+	if s.requests.len() > maxKeys {
 		return fmt.Errorf("C6: %d requests are kept", s.requests.len())
 	}
 	return nil
@@ -213,7 +213,7 @@ func (s *State) checkHistory() error {
 
 // checkNames verifies invariant C15.
 func (s *State) checkNames() error {
-	if s.names.Len() > MaxNames {
+	if s.names.Len() > maxNames {
 		return fmt.Errorf("C15: %d names are registered", s.names.Len())
 	}
 	// See migrateToV3 for the holders that earlier versions allow.

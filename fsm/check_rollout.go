@@ -10,11 +10,11 @@ func (s *State) checkRollout(sv *supervisor) error {
 		// steps.
 		switch {
 		case c.Step == nil:
-		case !rec.rolling(), (c.inStep(StepQueued) || c.inStep(StepActive)) && !rec.hasSteps():
+		case !rec.rolling(), (c.inStep(stepQueued) || c.inStep(stepActive)) && !rec.hasSteps():
 			return fmt.Errorf("C20: child %s has step %d outside a rollout", c.Key, c.Step.State)
-		case (c.inStep(StepActive) || c.inStep(StepNested)) && c.Turn == nil:
+		case (c.inStep(stepActive) || c.inStep(stepNested)) && c.Turn == nil:
 			return fmt.Errorf("C20: child %s is being replaced without a turn", c.Key)
-		case c.inStep(StepNested):
+		case c.inStep(stepNested):
 			nested++
 			if !c.IsSupervisor() || c.Phase != Running || !s.subtree(c).record.rolling() {
 				return fmt.Errorf("C20: the rollout waits for child %s, which has none", c.Key)

@@ -101,7 +101,7 @@ func (s *State) checkSlot(sv *supervisor, c *Child) error {
 		return bad("invalid seat")
 	case c.Wants && stopping:
 		return bad("awaits placement while its supervisor is stopping")
-	case c.Phase == Stopping && stopping && c.Why != WhyShutdown && c.Why != WhyTerminate:
+	case c.Phase == Stopping && stopping && c.Why != whyShutdown && c.Why != WhyTerminate:
 		return bad("restarting while its supervisor is stopping")
 	case c.Part == partNone && c.Swap != nil:
 		return bad("retains a previous spec outside an apply")
@@ -148,7 +148,7 @@ func (c *Child) hasOrWantsNode() bool {
 
 // isBeingRemoved reports whether the apply in progress can still remove or replace a child that it stops.
 func (sv *supervisor) isBeingRemoved(c *Child) bool {
-	leftBehind := c.Part == PartGone && c.isDown()
+	leftBehind := c.Part == partGone && c.isDown()
 	return !c.awaitsStart() && !leftBehind && sv.record.Op.Next != nil
 }
 
@@ -219,7 +219,7 @@ func (s *State) checkOp(sv *supervisor, outstanding int, waits map[string]int) e
 			}
 		}
 	case sup.StatusStopping:
-		if op == nil || op.Kind != OpStopping || len(rec.Queue) > 0 {
+		if op == nil || op.Kind != opStopping || len(rec.Queue) > 0 {
 			return bad("stopping without a stop operation, or with queued requests")
 		}
 		if rec.stopsTogether() {
@@ -251,7 +251,7 @@ func (s *State) checkOp(sv *supervisor, outstanding int, waits map[string]int) e
 			waits[k]++
 		}
 	}
-	if len(rec.Queue) > MaxQueue {
+	if len(rec.Queue) > maxQueue {
 		return bad("its queue is too long")
 	}
 	return nil

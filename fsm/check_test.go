@@ -48,7 +48,7 @@ func TestCheckSeesBrokenInvariants(t *testing.T) {
 		{"children out of order", "C4", func(s *State) { edited(s, w2, func(c *Child) { c.Order = 1 }) }},
 		{"a running supervisor with an operation", "C5", func(s *State) { record(s, "pool", func(rec *Supervisor) { rec.Op = &Op{Kind: OpGroup} }) }},
 		{"a stop with no child to wait for", "C5", func(s *State) {
-			record(s, "pool", func(rec *Supervisor) { rec.Status, rec.Op = sup.StatusStopping, &Op{Kind: OpStopping} })
+			record(s, "pool", func(rec *Supervisor) { rec.Status, rec.Op = sup.StatusStopping, &Op{Kind: opStopping} })
 		}},
 		{"a stopped supervisor with children", "C5", func(s *State) { record(s, "pool", func(rec *Supervisor) { rec.Status = sup.StatusStopped }) }},
 		{"a start that lost count", "C5", func(s *State) {
@@ -93,7 +93,7 @@ func TestCheckSeesBrokenInvariants(t *testing.T) {
 			record(s, "group", func(rec *Supervisor) { rec.Op = &Op{Kind: OpGroup, Down: 1, Cursor: 3} })
 		}},
 		{"a child behind the cursor that is not due", "C12", func(s *State) {
-			s.begin().stopSlot(s.supervisors.Get("group"), s.Child(g1), WhyGroup)
+			s.begin().stopSlot(s.supervisors.Get("group"), s.Child(g1), whyGroup)
 			record(s, "group", func(rec *Supervisor) { rec.Op = &Op{Kind: OpGroup, Down: 1, Cursor: 1} })
 		}},
 		{"a running supervisor out of sync with its parent", "C14", func(s *State) {

@@ -48,7 +48,7 @@ func oneOffsOutlastApplies(g *scenario, e Entry) func(Applied) {
 	return func(Applied) {
 		for _, was := range running {
 			c := g.s.Child(was.Key)
-			if c != nil && !terminates && (c.Part != 0 || c.Step != nil || c.Why == WhyChange || c.Why == WhyTerminate) {
+			if c != nil && !terminates && (c.Part != 0 || c.Step != nil || c.Why == whyChange || c.Why == WhyTerminate) {
 				g.Fatalf("a one-off command was interrupted: %s", compact(c))
 			}
 		}

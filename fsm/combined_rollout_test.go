@@ -87,7 +87,7 @@ func turnsWithinLimit(g *scenario, e Entry) func(Applied) {
 	for _, c := range g.slots(func(c *Child) bool { return c.Turn != nil }) {
 		hadTurn[c.Key] = true
 	}
-	for _, c := range g.slots(func(c *Child) bool { return c.inStep(StepQueued) && c.Turn == nil && c.Phase != Running }) {
+	for _, c := range g.slots(func(c *Child) bool { return c.inStep(stepQueued) && c.Turn == nil && c.Phase != Running }) {
 		urgent[c.Key] = c.Step.Urgent || c.isDown()
 	}
 	return func(Applied) {

@@ -294,7 +294,7 @@ func (g *scenario) appliedManifests(t *tree, e Entry) (all []*sup.Spec) {
 	}
 	for _, c := range e.Commands {
 		if c.Rollback != nil {
-			c.ApplyManifest, _ = g.s.ResolveRollback(c.Rollback)
+			c.ApplyManifest, _ = g.s.resolveRollback(c.Rollback)
 		}
 		if c.ApplyManifest != nil && c.ApplyManifest.Spec.Name == appName {
 			all = append(all, &c.ApplyManifest.Spec)

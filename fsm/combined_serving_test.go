@@ -68,7 +68,7 @@ func isPlannedStop(was, now *Child) bool {
 	if now == nil || now.Inc != was.Inc || now.Phase != Stopping {
 		return false
 	}
-	return now.Turn != nil && slices.Contains([]Why{WhyChange, WhyRestart, WhyMove}, now.Why)
+	return now.Turn != nil && slices.Contains([]Why{whyChange, whyRestart, WhyMove}, now.Why)
 }
 
 // lastReplicaServes checks that no rollout, cancellation, scaling or move leaves a set without a
@@ -108,7 +108,7 @@ func lastReplicaServes(g *scenario, e Entry) func(Applied) {
 			}
 			// S52 does not apply to groups, to --force, or to a replica that cannot be reached and so does
 			// not serve (live-change.md, The last replica that serves).
-			forced := c.inStep(StepActive) && sv.record.Rollout.Force
+			forced := c.inStep(stepActive) && sv.record.Rollout.Force
 			if sv.record.Spec.Strategy.InOrder() || forced || c.Disconnected() {
 				continue
 			}
@@ -124,7 +124,7 @@ func lastReplicaServes(g *scenario, e Entry) func(Applied) {
 			// A set that shrinks needs only a remaining replica to serve (live-change.md, The last replica that serves).
 			// Not judged: the order of the two stops, if this entry also began to replace that replica.
 			replacedNext := func(x *Child) bool {
-				return !sv.scalesDown(x) && x.inStep(StepActive) && (x.Node == c.Node || !e.Unresponsive.has(x.Node)) &&
+				return !sv.scalesDown(x) && x.inStep(stepActive) && (x.Node == c.Node || !e.Unresponsive.has(x.Node)) &&
 					slices.ContainsFunc(serving, func(before *Child) bool { return before.Key == x.Key && isPlannedStop(before, x) })
 			}
 			if sv.scalesDown(c) && slices.ContainsFunc(set, replacedNext) {

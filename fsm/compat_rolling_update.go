@@ -15,7 +15,7 @@ func (tx *txn) pairLegacyHeirs(sv *supervisor) {
 	}
 	heirs := addedChildren(sv.record.Op.Changes)
 	for c := range sv.children.All() {
-		if c.Part == PartGone && c.Why != WhyTerminate && len(heirs) > 0 {
+		if c.Part == partGone && c.Why != WhyTerminate && len(heirs) > 0 {
 			c.Swap.Heir, heirs = heirs[0], heirs[1:]
 		}
 	}

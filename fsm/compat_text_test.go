@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/supnode/supnode/internal/api/phrase"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -40,9 +41,9 @@ func TestLegacyTextsMatchTheSource(t *testing.T) {
 func TestVersion2StoresReleasedExitTexts(t *testing.T) {
 	v2, v3 := &State{version: 2}, &State{version: 3}
 	for current, released := range map[string]string{
-		sup.HintDaemonized:                        sup.WentToBackground,
-		sup.HintExitedImmediately:                 sup.EndedAtOnce,
-		sup.HintExitedImmediately + sup.HintStdin: sup.EndedAtOnce + sup.OrWithStdin,
+		sup.HintDaemonized:                        phrase.WentToBackground,
+		sup.HintExitedImmediately:                 phrase.EndedAtOnce,
+		sup.HintExitedImmediately + sup.HintStdin: phrase.EndedAtOnce + phrase.OrWithStdin,
 	} {
 		got := []string{v2.bareExit(current), v2.bareExit(released), v3.bareExit(current), v3.bareExit(released)}
 		if want := []string{"", released, current, released}; !slices.Equal(got, want) {

@@ -221,8 +221,8 @@ func (tx *txn) free(sv *supervisor, c *Child, reason sup.ExitReason, detail stri
 	}
 	exit := &Exit{Reason: reason, Detail: truncate(detail, MaxDetail), At: tx.wall}
 	if r := tx.explanation(c); r != nil {
-		exit.Cause, exit.ExitStatus = truncate(r.Cause, MaxReason), r.ExitStatus
-		exit.Leftovers = truncate(r.Leftovers, MaxReason)
+		exit.Cause, exit.ExitStatus = truncate(r.Cause, maxReason), r.ExitStatus
+		exit.Leftovers = truncate(r.Leftovers, maxReason)
 		e.Exit = sup.Exit{Reason: reason, Detail: exit.Detail, Cause: exit.Cause}.Bare()
 	} else if tx.has(feature.ExactEvents) {
 		e.Exit = tx.bareExit(detail)

@@ -18,7 +18,7 @@ func (tx *txn) recordRemoved(sv *supervisor, c *Child) {
 		return // a shutdown must not displace the records of failures
 	}
 	spec, exit := *c.ownSpec(), *c.LastExit
-	spec.Args, spec.Names, exit.Detail = nil, nil, truncate(exit.Detail, MaxReason)
+	spec.Args, spec.Names, exit.Detail = nil, nil, truncate(exit.Detail, maxReason)
 	ended := &Child{Key: c.Key, Spec: &spec, LastNode: c.LastNode, StartedAt: c.StartedAt, LastExit: &exit}
 	ended.RestartCount, ended.PlannedRestarts = c.RestartCount, c.PlannedRestarts
 	all := slices.DeleteFunc(slices.Clone(rec.Ended), func(old *Child) bool { return old.Key == c.Key })

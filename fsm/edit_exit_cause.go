@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/supnode/supnode/internal/api/phrase"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -32,11 +33,11 @@ var knownCause = regexp.MustCompile(`^(` + strings.Join([]string{
 
 var stopCauses = map[Why]string{
 	WhyTerminate: "removal requested",
-	WhyRestart:   "restart requested",
+	whyRestart:   "restart requested",
 	WhyMove:      "moving to another node",
-	WhyShutdown:  "supervisor stopping",
-	WhyGroup:     "restarting with its siblings",
-	WhyChange:    "manifest change or rollout",
+	whyShutdown:  "supervisor stopping",
+	whyGroup:     "restarting with its siblings",
+	whyChange:    "manifest change or rollout",
 	WhyHalt:      "stop requested",
 }
 
@@ -51,7 +52,7 @@ func (tx *txn) explanation(c *Child) *Report {
 // exitCause explains an exit without quoting any output, because viewers can read events.
 func (tx *txn) exitCause(c *Child, reason sup.ExitReason, detail string) string {
 	if r := tx.explanation(c); r != nil && reason != sup.ExitNodeDown && reason != sup.ExitShutdown {
-		return truncate(r.Cause, MaxReason)
+		return truncate(r.Cause, maxReason)
 	}
 	return exitCause(c, reason, detail)
 }
@@ -65,7 +66,7 @@ func exitCause(c *Child, reason sup.ExitReason, detail string) string {
 		return "passivated while idle"
 	case reason == sup.ExitShutdown:
 		return cmp.Or(stopCauses[c.Why], "shut down")
-	case strings.Contains(detail, sup.HintDaemonized), strings.Contains(detail, sup.WentToBackground):
+	case strings.Contains(detail, sup.HintDaemonized), strings.Contains(detail, phrase.WentToBackground):
 		return "exit status 0 after forking into the background"
 	}
 	switch known := knownCause.FindString(detail); {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/supnode/supnode/internal/api/phrase"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -30,7 +31,7 @@ func TestReportedCauseDoesNotDependOnTheDetail(t *testing.T) {
 	p.play("due")
 	p.apply(Command{Report: &Report{
 		Key: jobKey, Inc: p.s.Child(jobKey).Inc, Kind: ReportEnded, Reason: sup.ExitError,
-		Detail: "lost its volume: " + sup.HintDaemonized + sup.BackgroundKilled, Cause: "lost its volume",
+		Detail: "lost its volume: " + sup.HintDaemonized + phrase.BackgroundKilled, Cause: "lost its volume",
 	}})
 	if a := p.s.Child(jobKey).Schedule.Runs()[0].LoggedAttempts()[0]; a.Cause != "lost its volume" || a.BackgroundKilled {
 		t.Errorf("got %+v", a)
@@ -54,7 +55,7 @@ func TestReportedCauseDecidesWhatViewersSee(t *testing.T) {
 			t.Errorf("%q: the run has %q and the event %q, want %q", c.detail, run.Exit, stopped.Exit, c.want)
 		}
 		info, _ := p.s.ChildInfo(jobKey)
-		if seen := info.LastExit.Discreet(); seen.Detail != cmp.Or(c.want, sup.ForOperators) || seen.Cause != c.cause {
+		if seen := info.LastExit.Discreet(); seen.Detail != cmp.Or(c.want, phrase.ForOperators) || seen.Cause != c.cause {
 			t.Errorf("%q: a viewer sees %+v", c.detail, seen)
 		}
 	}

@@ -45,7 +45,7 @@ func (s *State) checkSends(k *Checkpoint) *sup.Problem {
 	if len(k.Sends) == 0 {
 		return nil
 	}
-	used, limit := 0, MaxMessages
+	used, limit := 0, maxMessages
 	if out := s.messages.outboxes.Get(k.Key.Supervisor); out != nil {
 		used = out.bytes
 	}

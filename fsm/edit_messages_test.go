@@ -87,7 +87,7 @@ func TestFatalMessagesAreRetriedEverMoreSlowly(t *testing.T) {
 func TestFullQueueLeavesRoomForReplies(t *testing.T) {
 	p := newAccounts(t, format.Version, "template=:permanent!job")
 	p.write("alice", sendsTo("bob", "request"))
-	p.s.messages.outboxes.Get("app").bytes = MaxMessages
+	p.s.messages.outboxes.Get("app").bytes = maxMessages
 	reply := sendsTo("alice", "reply")
 	p.want("refusal", p.write("bob", reply).Problem.Code, "quota_exceeded")
 	p.want("nothing is saved", p.s.Child(key("app", "bob")).Kept == nil, "true")

@@ -34,8 +34,8 @@ func (tx *txn) setName(c *SetName) Result {
 	case taken: // the child has this name already
 	case len(tx.names.Of(c.Key)) >= sup.MaxNamesOfChild:
 		return refused(tx.quota(c.Key.Supervisor, c.Key.Child, "names of a child", sup.MaxNamesOfChild))
-	case tx.names.Len() >= MaxNames:
-		return refused(tx.quota(c.Key.Supervisor, c.Key.Child, "names of children", MaxNames))
+	case tx.names.Len() >= maxNames:
+		return refused(tx.quota(c.Key.Supervisor, c.Key.Child, "names of children", maxNames))
 	default:
 		tx.names.Assign(c.Name, c.Key)
 		tx.markEdited(c.Key.Supervisor)
@@ -46,7 +46,7 @@ func (tx *txn) setName(c *SetName) Result {
 // assignNames registers the unclaimed names in the specs of children and their descendants.
 func (tx *txn) assignNames(n sup.Name, children ...sup.ChildSpec) {
 	for name, k := range sup.Named(n, children) {
-		if _, taken := tx.names.Holder(name); !taken && tx.names.Len() < MaxNames {
+		if _, taken := tx.names.Holder(name); !taken && tx.names.Len() < maxNames {
 			tx.names.Assign(name, k)
 		}
 	}
@@ -78,8 +78,8 @@ func (tx *txn) updateNames(sv *supervisor, next *sup.Spec) {
 		switch was, taken := tx.names.Holder(name); {
 		case taken && !within(was.Supervisor, topLevel(next.Name)):
 			p = tx.nameTaken(name, was)
-		case !taken && tx.names.Len() >= MaxNames:
-			p = tx.quota(k.Supervisor, k.Child, "names of children", MaxNames)
+		case !taken && tx.names.Len() >= maxNames:
+			p = tx.quota(k.Supervisor, k.Child, "names of children", maxNames)
 		default:
 			tx.names.Assign(name, k)
 			continue

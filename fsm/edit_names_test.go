@@ -12,7 +12,7 @@ func TestNamesAreBounded(t *testing.T) {
 	w := newWorld(t)
 	w.register("n1")
 	full := spec("full")
-	for i := range MaxNames / sup.MaxNamesOfChild {
+	for i := range maxNames / sup.MaxNamesOfChild {
 		c := child(sup.ChildID(fmt.Sprintf("w%d", i)), sup.Permanent)
 		for j := range sup.MaxNamesOfChild {
 			c.Names = append(c.Names, fmt.Sprintf("name-%d-%d", i, j))
@@ -33,7 +33,7 @@ func TestNamesAreBounded(t *testing.T) {
 			seen++
 		}
 	}
-	if seen != MaxNames {
+	if seen != maxNames {
 		t.Fatalf("there are %d names", seen)
 	}
 	late := child("late", sup.Permanent)

@@ -135,7 +135,7 @@ func TestPerNodeRolloutSkipsAbsentAndBrokenMembers(t *testing.T) {
 	switch r := w.s.Supervisor("host").Rollout; {
 	case r.Status != sup.RolloutSucceeded || r.Skipped != 2:
 		t.Fatalf("the rollout is %+v, want it to have succeeded with 2 members skipped", r)
-	case w.s.Child(key("host", "exp@n3")).Why != WhyRestart:
+	case w.s.Child(key("host", "exp@n3")).Why != whyRestart:
 		t.Fatalf("the absent member is %s, want it marked for a restart", compact(w.s.Child(key("host", "exp@n3"))))
 	}
 }

@@ -27,8 +27,8 @@ func (s *State) knownResult(r *Request) (Result, bool) {
 	}
 	known := s.requests.get(r.Key)
 	switch {
-	case known == nil && s.requests.waiting() >= MaxPending:
-		return refused(busy(fmt.Sprintf("%d requests are waiting for their outcome; try again later", MaxPending), MaxPending)), true
+	case known == nil && s.requests.waiting() >= maxPending:
+		return refused(busy(fmt.Sprintf("%d requests are waiting for their outcome; try again later", maxPending), maxPending)), true
 	case known == nil:
 		return Result{}, false
 	case !bytes.Equal(known.Hash, r.Hash):
@@ -45,7 +45,7 @@ func (tx *txn) expireRequests() {
 	if tx.has(feature.RetainedResults) {
 		protected = maxProtectedKeys
 	}
-	tx.requests.expire(tx.clock, MaxKeys, protected)
+	tx.requests.expire(tx.clock, maxKeys, protected)
 }
 
 // settle records the result of a request that is not Pending. A busy or stale request had no effect, so

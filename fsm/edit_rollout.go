@@ -36,7 +36,7 @@ func (tx *txn) uncountProgress(sv *supervisor) {
 // storeSpec replaces the spec of a child without other effects.
 func (tx *txn) storeSpec(sv *supervisor, c *Child, spec *sup.ChildSpec) *Child {
 	c = tx.editChild(sv, c)
-	if c.inStep(StepQueued) {
+	if c.inStep(stepQueued) {
 		sv.steps = nil // the index depends on the specs of queued children, and is rebuilt on demand
 	}
 	sv.replicas.remove(c)
@@ -79,7 +79,7 @@ func (tx *txn) dropFromApply(sv *supervisor, c *Child) {
 	}
 	tx.finishPart(sv, c, nil)
 	next := sv.record.Op.Next
-	if next == nil || c.Part == PartGone || c.inStep(StepQueued) {
+	if next == nil || c.Part == partGone || c.inStep(stepQueued) {
 		return
 	}
 	// Take the child out of the manifest too, or its adoption would add the child again.

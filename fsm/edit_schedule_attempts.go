@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/supnode/supnode/internal/api/phrase"
 	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -68,7 +69,7 @@ func (tx *txn) recordAttemptExit(c *Child, reason sup.ExitReason, detail string)
 	if a == nil {
 		return
 	}
-	detail, a.BackgroundKilled = strings.CutSuffix(detail, sup.BackgroundKilled)
+	detail, a.BackgroundKilled = strings.CutSuffix(detail, phrase.BackgroundKilled)
 	if r := tx.explanation(c); r != nil {
 		a.BackgroundKilled = r.LeftProcesses
 	} else if reason == sup.ExitNormal && detail == sup.HintDaemonized { // an entry from before format 5
@@ -96,7 +97,7 @@ func (tx *txn) recordFailure(c *Child) sup.RunStatus {
 	}
 	detail := c.LastExit.Detail
 	if tx.has(feature.RunRecords) {
-		detail = strings.TrimSuffix(detail, sup.BackgroundKilled)
+		detail = strings.TrimSuffix(detail, phrase.BackgroundKilled)
 	}
 	c.Schedule.Run.Exit = sup.Exit{Detail: detail, Cause: c.LastExit.Cause}.Bare()
 	c.Schedule.Run.ExitStatus = c.LastExit.ExitStatus

@@ -32,9 +32,9 @@ const (
 var (
 	// ErrCorrupt means that a log entry or snapshot is corrupt. The node must stop.
 	ErrCorrupt = errors.New("corrupt")
-	// ErrUnknownVersion means that an entry or a snapshot was written by a later version of supnode.
+	// errUnknownVersion means that an entry or a snapshot was written by a later version of supnode.
 	// The node must stop.
-	ErrUnknownVersion = errors.New("unknown version")
+	errUnknownVersion = errors.New("unknown version")
 )
 
 var (
@@ -58,12 +58,8 @@ func mustDec() cbor.DecMode {
 }
 
 // Encode returns the log representation of e for a state of the given version, omitting fields that
-// servers of that version do not know. The version is optional and defaults to 1.
-func Encode(e Entry, stateVersion ...int) ([]byte, error) {
-	version := 1
-	if len(stateVersion) > 0 {
-		version = stateVersion[0]
-	}
+// servers of that version do not know.
+func Encode(e Entry, version int) ([]byte, error) {
 	for _, c := range e.Commands {
 		switch { // an entry that sets the version is already encoded in that version
 		case c.Upgrade != nil:
@@ -110,7 +106,7 @@ func EntrySize(b []byte) int {
 	return len(b)
 }
 
-// Decode reverses Encode. The error is ErrCorrupt or ErrUnknownVersion.
+// Decode reverses Encode. The error is ErrCorrupt or errUnknownVersion.
 func Decode(b []byte) (Entry, error) { return new(entryDecoder).decode(b) }
 
 // entryDecoder reuses memory that Apply does not retain. The Commands and Placements of an entry are valid
@@ -127,7 +123,7 @@ func (d *entryDecoder) decode(b []byte) (_ Entry, err error) {
 	if v := b[1] &^ entryCompressed; v == 0 || v > format.Version {
 		return Entry{}, fmt.Errorf(
 			"log entry requires cluster version %d, but this supnode supports at most %d: run the same version as the other servers: %w",
-			v, format.Version, ErrUnknownVersion)
+			v, format.Version, errUnknownVersion)
 	}
 	body := b[entryHeader:]
 	if b[1]&entryCompressed != 0 {
@@ -147,7 +143,7 @@ func (d *entryDecoder) decode(b []byte) (_ Entry, err error) {
 	clear(d.entry.Placements)
 	d.entry = Entry{Commands: d.entry.Commands[:0], Placements: d.entry.Placements[:0]}
 	if err := decMode.UnmarshalReusing(body, &d.entry); err != nil {
-		return Entry{}, fmt.Errorf("log entry contains fields unknown to this supnode: %w (%w)", ErrUnknownVersion, err)
+		return Entry{}, fmt.Errorf("log entry contains fields unknown to this supnode: %w (%w)", errUnknownVersion, err)
 	}
 	return d.entry, nil
 }

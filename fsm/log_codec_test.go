@@ -66,8 +66,8 @@ func TestEntriesOfOtherVersionsAreRefused(t *testing.T) {
 		"an unknown field of a known command": seal(format.Version, map[int]any{3: []any{map[int]any{12: map[int]any{1: 2, 9: 1}}}}),
 		"a string in place of a number":       seal(format.Version, map[int]any{1: "x"}),
 	} {
-		if _, err := Decode(b); !errors.Is(err, ErrUnknownVersion) {
-			t.Errorf("decoding %s: got %v, want %v", name, err, ErrUnknownVersion)
+		if _, err := Decode(b); !errors.Is(err, errUnknownVersion) {
+			t.Errorf("decoding %s: got %v, want %v", name, err, errUnknownVersion)
 		}
 	}
 }
@@ -92,7 +92,7 @@ func TestDamagedSnapshotsAreDetected(t *testing.T) {
 	for bit := 0; bit < len(whole)*8; bit += 3 {
 		damaged := bytes.Clone(whole)
 		damaged[bit/8] ^= 1 << (bit % 8)
-		if _, err := Restore(bytes.NewReader(damaged)); !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrUnknownVersion) {
+		if _, err := Restore(bytes.NewReader(damaged)); !errors.Is(err, ErrCorrupt) && !errors.Is(err, errUnknownVersion) {
 			t.Fatalf("bit %d of %d flipped: %v", bit, len(whole)*8, err)
 		}
 	}
@@ -104,7 +104,7 @@ func TestDamagedSnapshotsAreDetected(t *testing.T) {
 	if _, err := Restore(bytes.NewReader(append(bytes.Clone(whole), 0))); !errors.Is(err, ErrCorrupt) {
 		t.Fatalf("one byte more: %v", err)
 	}
-	if _, err := Restore(bytes.NewReader(append([]byte(snapshotMagic), format.Version+1))); !errors.Is(err, ErrUnknownVersion) {
+	if _, err := Restore(bytes.NewReader(append([]byte(snapshotMagic), format.Version+1))); !errors.Is(err, errUnknownVersion) {
 		t.Fatalf("another format: %v", err)
 	}
 }

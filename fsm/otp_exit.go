@@ -74,17 +74,17 @@ func (sv *supervisor) exitActionAfterStop(c *Child) exitAction {
 		return exitWithSupervisor
 	case c.Why == WhyTerminate:
 		return exitRemove
-	case c.stoppedByApply() || c.Why == WhyChange:
+	case c.stoppedByApply() || c.Why == whyChange:
 		return exitReplace
 	case c.Why == WhyHalt:
 		return exitHalt
 	case c.Schedule != nil:
 		return exitEndAttempt
-	case c.Why == WhyGroup || c.Why == WhyMove && sv.inStoppingGroup(c): // its group failed while it was moving off a leaving node
+	case c.Why == whyGroup || c.Why == WhyMove && sv.inStoppingGroup(c): // its group failed while it was moving off a leaving node
 		return exitActionInGroup(c)
 	case c.Why == WhyMove && c.Started() && c.Spec.Restart.OnNodeLoss() == sup.Remove:
 		return exitRemove
-	case c.Why == WhyRestart || c.Why == WhyMove:
+	case c.Why == whyRestart || c.Why == WhyMove:
 		return exitRestart
 	}
 	panic("fsm: slot guard: a slot was stopped for no reason")

@@ -61,7 +61,7 @@ func (c *Child) needsQueuingWithGroup() bool {
 func (tx *txn) stopNextInGroup(sv *supervisor) {
 	for c := range sv.downTo(sv.record.Op.Down) {
 		if c.Phase != Unplaced {
-			tx.stopAtCursor(sv, c, WhyGroup)
+			tx.stopAtCursor(sv, c, whyGroup)
 			return
 		}
 	}

@@ -15,7 +15,7 @@ func (tx *txn) stopChild(key string, c *StopChild) Result {
 	if c.Now {
 		tx.killChild(c.Key)
 	}
-	if child := sv.children.Get(c.Key.Child); child != nil && (child.stoppedByApply() || child.Why == WhyChange || sv.awaitsApply(child)) {
+	if child := sv.children.Get(c.Key.Child); child != nil && (child.stoppedByApply() || child.Why == whyChange || sv.awaitsApply(child)) {
 		return tx.enqueue(sv, Queued{Key: key, StopChild: c})
 	}
 	return tx.haltChild(sv, key, c)

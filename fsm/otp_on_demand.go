@@ -104,7 +104,7 @@ func (tx *txn) activate(key string, req *Activate) Result {
 		// The child is still stopping in order to become passive. Let it start again after its exit
 		// instead.
 		c = tx.editChild(sv, c)
-		c.Why = WhyRestart
+		c.Why = whyRestart
 	case c.Why != whyNone && c.Why != WhyHalt, c.stoppedByApply():
 		// The child is stopping for another reason. Whether it returns is known only once it has stopped.
 		return refused(busy(fmt.Sprintf("child %s is stopping; try again", k), noBound))
@@ -114,8 +114,8 @@ func (tx *txn) activate(key string, req *Activate) Result {
 			Code: sup.CodeNotRunning, Supervisor: k.Supervisor, Child: k.Child,
 			Detail: fmt.Sprintf("child %s is %s; restart it to run it again", k, c.Status(tx.clock)),
 		})
-	case len(c.Waiters) >= MaxQueue:
-		return refused(busy(fmt.Sprintf("%d requests are already waiting for child %s; try again later", MaxQueue, k), MaxQueue))
+	case len(c.Waiters) >= maxQueue:
+		return refused(busy(fmt.Sprintf("%d requests are already waiting for child %s; try again later", maxQueue, k), maxQueue))
 	}
 	// The leader reports a lack of nodes only once, so it must look again in order to answer this request.
 	tx.retryPlacement(tx.await(sv, c, key, untilRunning))

@@ -34,7 +34,7 @@ func (tx *txn) unplaced(u Unplaceable) {
 		tx.excuseMember(sv, c)
 	} else if c.Started() && sv.mayStayPending(c) {
 		tx.finishPart(sv, c, nil)
-	} else if c.inStep(StepActive) && sv.record.restarting() {
+	} else if c.inStep(stepActive) && sv.record.restarting() {
 		tx.failRollout(sv, new(p))
 	}
 	c = sv.children.Get(u.Key.Child)

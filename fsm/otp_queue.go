@@ -19,9 +19,9 @@ func (tx *txn) enqueue(sv *supervisor, q Queued) Result {
 	if isNext || tx.bypassesQueue(sv, q) {
 		return tx.runQueued(sv, q)
 	}
-	if len(sv.record.Queue) >= MaxQueue {
-		detail := fmt.Sprintf("%d requests are already queued for supervisor %s; try again later", MaxQueue, sv.record.Name)
-		return refused(busy(detail, MaxQueue))
+	if len(sv.record.Queue) >= maxQueue {
+		detail := fmt.Sprintf("%d requests are already queued for supervisor %s; try again later", maxQueue, sv.record.Name)
+		return refused(busy(detail, maxQueue))
 	}
 	tx.appendQueued(sv, q)
 	return Result{Status: Pending}
@@ -49,7 +49,7 @@ func (s *State) operationAwaitsPlacement(sv *supervisor, id sup.ChildID) bool {
 	if op == nil || c == nil || awaitsAdoption {
 		return false
 	}
-	return c.Wants && op.Kind != OpStarting || s.lacksNode(c)
+	return c.Wants && op.Kind != opStarting || s.lacksNode(c)
 }
 
 // awaitsAddedChild reports whether q is an apply that must wait for a start_child, which is no operation

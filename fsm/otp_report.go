@@ -154,7 +154,7 @@ func (tx *txn) setReadiness(sv *supervisor, c *Child, r *Report) {
 		e.Type = sup.EventChildReady
 	}
 	tx.emit(e)
-	if why := c.Readiness.Unready; !wasUnready && (c.inStep(StepActive) || tx.isMonitored(c)) {
+	if why := c.Readiness.Unready; !wasUnready && (c.inStep(stepActive) || tx.isMonitored(c)) {
 		tx.failRollout(sv, &sup.Problem{
 			Code: sup.CodeInitFailed, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node, Reason: why,
 			Detail: fmt.Sprintf("child %s started and then became unready: %s", c.Key, why),
@@ -365,7 +365,7 @@ func (tx *txn) freeLost(sv *supervisor, slots []*Child, why string, failed bool,
 			// Nothing is acknowledged before Released, so Why keeps the deferred stop.
 		case wasStopping:
 			tx.stoppedSlot(sv, c)
-		case action == exitRestart && !c.Started() && tx.lostAtStart(sv, c) > MaxLostAtStart:
+		case action == exitRestart && !c.Started() && tx.lostAtStart(sv, c) > maxLostAtStart:
 			tx.abandonStart(sv, c, tx.initFailedProblem(c.Key, node, string(sup.ExitNodeDown)))
 		case action == exitRestart || action == exitCrash:
 			if failed && action == exitCrash {

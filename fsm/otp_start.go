@@ -55,7 +55,7 @@ func (tx *txn) beginStart(plan startPlan, rec *Supervisor) {
 		rec.Op.Returning = plan.returning
 	}
 	rec.Spec, rec.Created, rec.Status, rec.StartedAt, rec.rev = &spec, tx.index, sup.StatusStarting, tx.wall, tx.rev
-	rec.Op.Kind, rec.Op.Left, rec.Op.Rest = OpStarting, len(children), children
+	rec.Op.Kind, rec.Op.Left, rec.Op.Rest = opStarting, len(children), children
 	sv := newSupervisor(rec)
 	ordered.Reserve(&sv.children, len(children))
 	for i := range children {
@@ -129,7 +129,7 @@ func (tx *txn) abandonStart(sv *supervisor, c *Child, p *sup.Problem) {
 	}
 	tx.finishPart(sv, c, explained(p, outcome))
 	tx.drop(sv, sv.children.Get(c.Key.Child), p)
-	if c.inStep(StepActive) { // a new dependency
+	if c.inStep(stepActive) { // a new dependency
 		tx.failRollout(sv, p)
 	}
 	tx.startChildFailed(sv, c)
@@ -142,7 +142,7 @@ func (tx *txn) undoStart(sv *supervisor, p *sup.Problem) {
 	if len(op.Changes) > 0 && tx.has(feature.FailedStarts) { // only a start by an apply has Changes
 		tx.recordFailedStart(sv, p)
 	}
-	tx.stopAll(sv, string(p.Code), &Op{Kind: OpStopping, Starters: op.Starters, Problem: p, Remove: true})
+	tx.stopAll(sv, string(p.Code), &Op{Kind: opStopping, Starters: op.Starters, Problem: p, Remove: true})
 }
 
 // addInitialChildren adds as many initial children to a starting supervisor as the entry's budget

@@ -18,7 +18,7 @@ func (tx *txn) stopSupervisor(key string, c *StopSupervisor) Result {
 		return refused(tx.supervisorNotFound(c.Name))
 	}
 	rec := sv.record
-	reason := cmp.Or(truncate(c.Reason, MaxReason), sup.ReasonShutdown)
+	reason := cmp.Or(truncate(c.Reason, maxReason), sup.ReasonShutdown)
 	if k, sub := c.Name.Parent(); sub && rec.Status != sup.StatusStopped {
 		wasStopping := rec.stopping()
 		res := tx.terminateSub(key, &TerminateChild{Key: k, Now: c.Now}, c.KeepData)
@@ -61,7 +61,7 @@ func (s *State) isDeclared(k sup.Key) bool {
 
 // stop begins the stop of a supervisor that starts or runs; a start in progress fails with it.
 func (tx *txn) stop(sv *supervisor, reason string, waiters []string) {
-	op := &Op{Kind: OpStopping, Waiters: waiters}
+	op := &Op{Kind: opStopping, Waiters: waiters}
 	if rec := sv.record; rec.starting() {
 		op.Starters = rec.Op.Starters
 		op.Problem = cancelled(rec.Name, reason)
@@ -81,7 +81,7 @@ func (tx *txn) exceeded(sv *supervisor) {
 		tx.undoStart(sv, tx.maxRestartsExceeded(rec))
 		return
 	}
-	tx.stopAll(sv, sup.ReasonMaxRestartsExceeded, &Op{Kind: OpStopping})
+	tx.stopAll(sv, sup.ReasonMaxRestartsExceeded, &Op{Kind: opStopping})
 }
 
 // stopAll begins the stop op: nothing is started any more, requests that wait for a start or a restart fail, and children
@@ -115,7 +115,7 @@ func (tx *txn) cancelRestart(sv *supervisor, c *Child, p *sup.Problem) {
 		c.Part, c.Swap = partNone, nil
 	}
 	if c.Phase == Stopping {
-		tx.editChild(sv, c).Why = WhyShutdown
+		tx.editChild(sv, c).Why = whyShutdown
 	}
 }
 
@@ -128,7 +128,7 @@ func (tx *txn) stopNext(sv *supervisor) {
 	}
 	for c := ordered.Last(&sv.children); c != nil; c = ordered.Last(&sv.children) {
 		if c.Phase != Unplaced {
-			tx.stopAtCursor(sv, c, WhyShutdown)
+			tx.stopAtCursor(sv, c, whyShutdown)
 			return
 		}
 		tx.drop(sv, c, nil)

@@ -18,7 +18,7 @@ func (tx *txn) startFromTemplate(sv *supervisor, key string, c *StartChild) Resu
 
 func (tx *txn) addFromTemplate(sv *supervisor, key string, spec sup.ChildSpec) Result {
 	rec := sv.record
-	limit := cmp.Or(rec.Spec.MaxChildren, MaxChildren)
+	limit := cmp.Or(rec.Spec.MaxChildren, maxChildren)
 	if sv.children.Len() >= limit {
 		return refused(tx.quota(rec.Name, "", "children of supervisor "+string(rec.Name), int64(limit)))
 	}
@@ -55,7 +55,7 @@ func (tx *txn) stopTogether(sv *supervisor) {
 		case Unplaced:
 			tx.drop(sv, c, nil)
 		case Placed, Running:
-			tx.stopSlot(sv, c, WhyShutdown)
+			tx.stopSlot(sv, c, whyShutdown)
 		}
 		if sv.record.Op.Now {
 			tx.killChild(c.Key)

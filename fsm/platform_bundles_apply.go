@@ -19,7 +19,7 @@ func (s *State) namedBundles(c *Command) (digests []sup.Digest, p *sup.Problem) 
 	case c.StartChild != nil && c.StartChild.Spec != nil:
 		digests = c.StartChild.Spec.Bundles()
 	case c.Rollback != nil && s.has(feature.DeletedBundles):
-		if apply, p := s.ResolveRollback(c.Rollback); p == nil {
+		if apply, p := s.resolveRollback(c.Rollback); p == nil {
 			digests = apply.Spec.Bundles()
 		}
 		if i := slices.IndexFunc(digests, func(d sup.Digest) bool { return s.Bundle(d) == nil }); i >= 0 {

@@ -122,7 +122,7 @@ func (c *Child) isAboutToRun(rec *Supervisor) bool {
 		return false
 	case c.Why != whyNone:
 		return c.stopsToRestart()
-	case c.Part == PartReplaced:
+	case c.Part == partReplaced:
 		return true
 	case c.lastExitFailed():
 		return false

@@ -52,7 +52,7 @@ func (s *State) declared(scope portScope) iter.Seq2[sup.Name, *sup.ChildSpec] {
 // that the replica index shows to have no published port or route.
 func (sv *supervisor) declaredFields(scope portScope) specScope {
 	fields, op := queuedManifests|ownManifest, sv.record.Op
-	mayRevertToListener := op != nil && op.Kind != OpStarting && sv.replicas.listened
+	mayRevertToListener := op != nil && op.Kind != opStarting && sv.replicas.listened
 	if scope <= static || sv.replicas.publishers > 0 || sv.subs > 0 || mayRevertToListener {
 		fields |= currentSpecs | revertSpecs
 	}

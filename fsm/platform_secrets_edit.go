@@ -24,12 +24,12 @@ func (tx *txn) putSecret(c *PutSecret) Result {
 		if old.Current.KeyID != "" || c.KeyID == "" {
 			next.Previous = new(old.Current)
 		}
-	case tx.secrets.Len() >= MaxSecrets:
-		return refused(tx.quota("", "", "secrets", MaxSecrets))
+	case tx.secrets.Len() >= maxSecrets:
+		return refused(tx.quota("", "", "secrets", maxSecrets))
 	}
 	next.Current = SecretVersion{Number: next.Puts, Value: c.Value, KeyID: c.KeyID}
-	if tx.secretBytes+next.size()-old.size() > MaxSecretBytes {
-		return refused(tx.quota("", "", "bytes of secrets", MaxSecretBytes))
+	if tx.secretBytes+next.size()-old.size() > maxSecretBytes {
+		return refused(tx.quota("", "", "bytes of secrets", maxSecretBytes))
 	}
 	tx.storeSecret(next)
 	return done("", "")
@@ -54,8 +54,8 @@ func (tx *txn) rekeySecret(c *RekeySecret) Result {
 		return refused(SecretNotFound(c.Name))
 	case next == nil || next.Name != c.Name || !next.hasVersionsOf(old):
 		return refused(conflict(sup.Key{}, "secret %q was changed while it was being encrypted; try again", c.Name))
-	case tx.secretBytes+next.size()-old.size() > MaxSecretBytes:
-		return refused(tx.quota("", "", "bytes of secrets", MaxSecretBytes))
+	case tx.secretBytes+next.size()-old.size() > maxSecretBytes:
+		return refused(tx.quota("", "", "bytes of secrets", maxSecretBytes))
 	}
 	tx.storeSecret(c.Next)
 	return done("", "")

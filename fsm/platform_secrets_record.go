@@ -4,8 +4,8 @@ import sup "github.com/supnode/supnode/supervisor"
 
 // Limits on the secrets of a cluster.
 const (
-	MaxSecrets     = 10_000
-	MaxSecretBytes = 64 << 20 // current and previous values
+	maxSecrets     = 10_000
+	maxSecretBytes = 64 << 20 // current and previous values
 )
 
 // PutSecret stores a new value of a secret. A client sends the plain value, which the leader
@@ -57,7 +57,7 @@ type SecretVersion struct {
 	KeyID  string          `cbor:"3,keyasint,omitempty"`
 }
 
-// size returns the bytes that count towards MaxSecretBytes. s may be nil.
+// size returns the bytes that count towards maxSecretBytes. s may be nil.
 func (s *Secret) size() int {
 	switch {
 	case s == nil:

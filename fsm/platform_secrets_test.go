@@ -138,21 +138,21 @@ func TestSecretQuotas(t *testing.T) {
 	put := func(i int, value []byte) *sup.Problem {
 		return s.begin().putSecret(&PutSecret{Name: fmt.Sprint("s", i), Value: value}).Problem
 	}
-	for i := range MaxSecretBytes / sup.MaxSecret {
+	for i := range maxSecretBytes / sup.MaxSecret {
 		if p := put(i, value); p != nil {
 			t.Fatalf("putting secret %d within the size limit was refused: %v", i, p)
 		}
 	}
 	switch p := put(0, value); {
-	case p == nil || p.Bound != MaxSecretBytes:
-		t.Errorf("a put beyond the size limit: got %+v, want a problem with the bound %d", p, MaxSecretBytes)
+	case p == nil || p.Bound != maxSecretBytes:
+		t.Errorf("a put beyond the size limit: got %+v, want a problem with the bound %d", p, maxSecretBytes)
 	case s.Secret("s0").Puts != 1:
 		t.Errorf("s0 has %d puts after a refused one, want 1", s.Secret("s0").Puts)
 	}
-	for i := s.secrets.Len(); i < MaxSecrets; i++ {
+	for i := s.secrets.Len(); i < maxSecrets; i++ {
 		put(i, nil)
 	}
-	if p := put(MaxSecrets, nil); p == nil || p.Bound != MaxSecrets {
+	if p := put(maxSecrets, nil); p == nil || p.Bound != maxSecrets {
 		t.Errorf("beyond the count limit: %v", p)
 	}
 }

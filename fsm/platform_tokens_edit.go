@@ -38,8 +38,8 @@ func (tx *txn) changeTokens(c *ChangeTokens) Result {
 		}
 		added = append(added, created)
 	}
-	if len(list)+len(added) > MaxTokens {
-		return refused(tx.quota("", "", "tokens", MaxTokens))
+	if len(list)+len(added) > maxTokens {
+		return refused(tx.quota("", "", "tokens", maxTokens))
 	}
 	for _, t := range added {
 		if i := slices.IndexFunc(list, func(o Token) bool { return o.Name == t.Name || o.SHA256 == t.SHA256 }); i >= 0 {

@@ -2,8 +2,8 @@ package fsm
 
 import sup "github.com/supnode/supnode/supervisor"
 
-// MaxTokens limits the stored tokens of a cluster, including expired ones.
-const MaxTokens = 1000
+// maxTokens limits the stored tokens of a cluster, including expired ones.
+const maxTokens = 1000
 
 // Token is the record of a bearer token of the HTTP API. It is immutable.
 type Token struct {

@@ -187,7 +187,7 @@ func (p *proposer) consider(f *field, c *Child, sel sup.Selector, spread string,
 		reason = "the child is pinned to " + string(sel.Node)
 	}
 	if reason == "" {
-		reason = Crowded(c, p.countOf(of, n.Name))
+		reason = crowded(c, p.countOf(of, n.Name))
 	}
 	if n.Name == p.gone && reason == "" {
 		reason = "down"

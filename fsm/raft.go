@@ -36,11 +36,6 @@ var _ raft.BatchingFSM = (*FSM)(nil)
 
 // NewFSM returns an empty FSM. fatal is called once if the log or a snapshot is corrupt or has an
 // unknown version; the node must then stop.
-func NewFSM(logger hclog.Logger, fatal func(error)) *FSM {
-	return Options{}.NewFSM(logger, fatal)
-}
-
-// NewFSM is like the function [NewFSM].
 func (o Options) NewFSM(logger hclog.Logger, fatal func(error)) *FSM {
 	return &FSM{logger: logger, fatal: fatal, options: o, state: o.New(), moved: make(chan struct{})}
 }
@@ -97,11 +92,11 @@ func (f *FSM) WaitIndex(ctx context.Context, index uint64) error {
 	}
 }
 
-// ErrFormerTerm is the result of an entry that was proposed in an earlier term than Raft assigned
+// errFormerTerm is the result of an entry that was proposed in an earlier term than Raft assigned
 // to it, as when a leader loses and regains leadership unnoticed. The entry has no effect.
-var ErrFormerTerm = errors.New("the entry was proposed in an earlier term")
+var errFormerTerm = errors.New("the entry was proposed in an earlier term")
 
-// Apply implements raft.FSM. It returns Applied, ErrFormerTerm, or an error when the FSM is broken.
+// Apply implements raft.FSM. It returns Applied, errFormerTerm, or an error when the FSM is broken.
 func (f *FSM) Apply(log *raft.Log) any { return f.ApplyBatch([]*raft.Log{log})[0] }
 
 // ApplyBatch implements raft.BatchingFSM.
@@ -138,7 +133,7 @@ func (f *FSM) applyAll(logs []*raft.Log, answers []any, applied *[]Applied) erro
 			return err
 		}
 		if entry.Term != 0 && entry.Term != log.Term {
-			answers[i] = ErrFormerTerm
+			answers[i] = errFormerTerm
 			continue
 		}
 		f.applying.Store(log)

@@ -33,7 +33,7 @@ func commandLogs(t *testing.T, from uint64, entries ...[]byte) []*raft.Log {
 
 // Entries are applied in order and reported to watchers. Other log types are skipped.
 func TestFSMAppliesBatches(t *testing.T) {
-	f := NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) })
+	f := Options{}.NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) })
 	var told []uint64
 	f.OnApplied(func(a Applied) { told = append(told, a.Index) })
 	logs := commandLogs(t, 3, corpus(t)...)
@@ -64,7 +64,7 @@ func TestFSMAppliesBatches(t *testing.T) {
 // A proposal from an earlier term is ignored, because its leader does not know of the leases granted
 // since (L1, L3).
 func TestFSMIgnoresEntryOfPreviousTerm(t *testing.T) {
-	f := NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) })
+	f := Options{}.NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) })
 	told := 0
 	f.OnApplied(func(Applied) { told++ })
 	log := func(index, term uint64, e Entry) *raft.Log {
@@ -80,8 +80,8 @@ func TestFSMIgnoresEntryOfPreviousTerm(t *testing.T) {
 		log(4, 7, Entry{Term: 5, Commands: bump(5)}),
 	})
 	for i, a := range answers {
-		if err, failed := a.(error); failed != (i%2 == 1) || failed && !errors.Is(err, ErrFormerTerm) {
-			t.Errorf("answer %d is %v, want %q for the odd answers and no error for the others", i, a, ErrFormerTerm)
+		if err, failed := a.(error); failed != (i%2 == 1) || failed && !errors.Is(err, errFormerTerm) {
+			t.Errorf("answer %d is %v, want %q for the odd answers and no error for the others", i, a, errFormerTerm)
 		}
 	}
 	f.View(func(s *State) {
@@ -98,7 +98,7 @@ func TestFSMIgnoresEntryOfPreviousTerm(t *testing.T) {
 // notified.
 func TestFSMStopsAtDamagedEntry(t *testing.T) {
 	var fatal []error
-	f := NewFSM(hclog.NewNullLogger(), func(err error) { fatal = append(fatal, err) })
+	f := Options{}.NewFSM(hclog.NewNullLogger(), func(err error) { fatal = append(fatal, err) })
 	entries := corpus(t)
 	entries[2] = bytes.Clone(entries[2])
 	entries[2][10] ^= 1
@@ -130,7 +130,7 @@ func TestFSMStopsAtDamagedEntry(t *testing.T) {
 
 // WaitIndex returns when the entry is applied, or when its context ends.
 func TestWaitIndex(t *testing.T) {
-	f := NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) })
+	f := Options{}.NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) })
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	for i := range 4 {
@@ -173,7 +173,7 @@ func TestFSMUnderRaft(t *testing.T) {
 		}
 		return r
 	}
-	f := NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) })
+	f := Options{}.NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) })
 	r := start(f)
 	<-r.LeaderCh()
 	var index uint64
@@ -195,7 +195,7 @@ func TestFSMUnderRaft(t *testing.T) {
 	}
 	want := bytesOf(t, f)
 
-	again := NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) })
+	again := Options{}.NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) })
 	var restored []Applied
 	again.OnApplied(func(a Applied) { restored = append(restored, a) })
 	r = start(again)
@@ -218,7 +218,7 @@ func TestFSMUnderRaft(t *testing.T) {
 // An invalid snapshot leaves the state unchanged and stops the node.
 func TestFSMRefusesDamagedSnapshot(t *testing.T) {
 	var fatal error
-	f := NewFSM(hclog.NewNullLogger(), func(err error) { fatal = err })
+	f := Options{}.NewFSM(hclog.NewNullLogger(), func(err error) { fatal = err })
 	for _, l := range commandLogs(t, 1, corpus(t)...) {
 		f.Apply(l)
 	}

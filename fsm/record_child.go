@@ -344,7 +344,7 @@ func (c *Child) isActor() bool { return !c.IsSupervisor() && c.Spec.Behavior != 
 func (c *Child) isDown() bool { return c.Phase == Unplaced && !c.Wants && !c.Due && c.Why == whyNone }
 
 // staysDown reports whether a child is down, and no apply is about to start its replacement.
-func (c *Child) staysDown() bool { return c.isDown() && c.Part != PartReplaced }
+func (c *Child) staysDown() bool { return c.isDown() && c.Part != partReplaced }
 
 // awaitsStart reports whether a child is queued to start: it waits for a node, siblings or dependencies.
 func (c *Child) awaitsStart() bool { return c.Wants || c.Due }
@@ -369,10 +369,10 @@ func (c *Child) stopsWithoutRestart() bool { return c.Why == WhyTerminate || c.W
 // stopsToRestart reports whether a child is being stopped in order to start again.
 func (c *Child) stopsToRestart() bool {
 	switch c.Why {
-	case WhyRestart, WhyMove, WhyGroup:
+	case whyRestart, WhyMove, whyGroup:
 		return true
-	case WhyChange:
-		return c.Part != PartGone
+	case whyChange:
+		return c.Part != partGone
 	}
 	return false
 }
@@ -414,7 +414,7 @@ func (c *Child) returnFlags() returnFlags {
 func (c *Child) isListed() bool { return c.Why != WhyTerminate && !c.Spec.OneOff }
 
 // stoppedByApply reports whether the current apply stops the child.
-func (c *Child) stoppedByApply() bool { return c.Part == PartGone || c.Part == PartReplaced }
+func (c *Child) stoppedByApply() bool { return c.Part == partGone || c.Part == partReplaced }
 
 func (c *Child) rolledBackLast() bool { return c.LastExit != nil && c.LastExit.RolledBack }
 

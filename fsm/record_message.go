@@ -27,7 +27,7 @@ type messageID struct {
 // messageOverhead approximates the memory of a message apart from its data, in bytes.
 const messageOverhead = 256
 
-// size returns the bytes that count towards MaxMessages.
+// size returns the bytes that count towards maxMessages.
 func (s *Send) size() int { return messageOverhead + len(s.Name) + len(s.Data) }
 
 // Retry records consecutive failures and the time of the next attempt.

@@ -45,11 +45,11 @@ const whyNone Why = 0
 // The reasons for which a slot is stopped. Zero means that no stop was requested.
 const (
 	WhyTerminate Why = 1 // it is removed (S32)
-	WhyRestart   Why = 2 // manual restart (S33)
+	whyRestart   Why = 2 // manual restart (S33)
 	WhyMove      Why = 3 // moved to another node (P3)
-	WhyShutdown  Why = 4 // removed because its supervisor is stopping (S13)
-	WhyGroup     Why = 5 // restarted with its group (S8, S9)
-	WhyChange    Why = 6 // an apply; the child's Part decides the next step
+	whyShutdown  Why = 4 // removed because its supervisor is stopping (S13)
+	whyGroup     Why = 5 // restarted with its group (S8, S9)
+	whyChange    Why = 6 // an apply; the child's Part decides the next step
 	WhyHalt      Why = 7 // manual stop (S47)
 )
 
@@ -59,15 +59,15 @@ func (w Why) String() string {
 		return "none"
 	case WhyTerminate:
 		return "terminate"
-	case WhyRestart:
+	case whyRestart:
 		return "restart"
 	case WhyMove:
 		return "move"
-	case WhyShutdown:
+	case whyShutdown:
 		return "shutdown"
-	case WhyGroup:
+	case whyGroup:
 		return "group"
-	case WhyChange:
+	case whyChange:
 		return "change"
 	case WhyHalt:
 		return "halt"
@@ -84,7 +84,7 @@ const partNone Part = 0
 // The roles of children in an apply. A Gone or Replaced child must exit, for any reason, before the
 // apply continues.
 const (
-	PartGone     Part = 1 // omitted from the manifest, or terminated meanwhile
-	PartReplaced Part = 2 // restarted with a new spec
+	partGone     Part = 1 // omitted from the manifest, or terminated meanwhile
+	partReplaced Part = 2 // restarted with a new spec
 	PartStarts   Part = 3 // being started by this apply or the one that it took over
 )

@@ -7,8 +7,8 @@ import (
 
 // Limits that keep the results of clients' requests from being evicted before keyLife.
 const (
-	maxMessageKeys     = MaxKeys - 3*MaxPending    // messages are refused beyond it; the rest is for other requests
-	maxProtectedKeys   = MaxKeys - 3*MaxPending/2  // leaves room for pending requests and the keys of nodes
+	maxMessageKeys     = maxKeys - 3*maxPending    // messages are refused beyond it; the rest is for other requests
+	maxProtectedKeys   = maxKeys - 3*maxPending/2  // leaves room for pending requests and the keys of nodes
 	maxAdmittedReplies = MaxReplies - 128*MaxReply // leaves room for the replies of messages in progress
 )
 

@@ -25,7 +25,7 @@ type Rollout struct {
 	Cancelled bool `cbor:"15,keyasint,omitempty"`
 	// Adopted is set once the settings and order of the manifest are in effect.
 	Adopted bool `cbor:"16,keyasint,omitempty"`
-	// Subtrees is the number of children in StepNested.
+	// Subtrees is the number of children in stepNested.
 	Subtrees int `cbor:"17,keyasint,omitempty"`
 	// Key is the idempotency key of a restart, by which its caller cancels it.
 	Key string `cbor:"18,keyasint,omitempty"`
@@ -42,10 +42,10 @@ type StepState uint8
 
 // The states of a Step.
 const (
-	StepQueued StepState = 1 // waits for its turn
-	StepActive StepState = 2 // holds a turn
-	StepNested StepState = 3 // holds a turn while the rollout continues in its own children
-	StepDone   StepState = 4 // is on the target version; a crash may still fail the rollout (isMonitored)
+	stepQueued StepState = 1 // waits for its turn
+	stepActive StepState = 2 // holds a turn
+	stepNested StepState = 3 // holds a turn while the rollout continues in its own children
+	stepDone   StepState = 4 // is on the target version; a crash may still fail the rollout (isMonitored)
 )
 
 // Step is a child's share of a running rollout. It is immutable.
@@ -126,7 +126,7 @@ func (c *Child) replacesRunningChild() bool {
 }
 
 // awaitsApply reports whether an apply has yet to replace or remove c.
-func (sv *supervisor) awaitsApply(c *Child) bool { return c.inStep(StepQueued) && sv.inRollingUpdate() }
+func (sv *supervisor) awaitsApply(c *Child) bool { return c.inStep(stepQueued) && sv.inRollingUpdate() }
 
 // inRollingUpdate reports whether a rolling update is in progress.
 func (sv *supervisor) inRollingUpdate() bool { return sv.record.applying() && sv.record.Op.Singly }
@@ -146,13 +146,13 @@ func (sv *supervisor) triesTemplate() bool {
 // instead of counting towards the restart intensity (S54). That never holds for a sub-supervisor or in a
 // group.
 func (sv *supervisor) crashIsUncounted(c *Child) bool {
-	return !sv.record.Spec.Strategy.InOrder() && !c.IsSupervisor() && (c.Probation || c.inStep(StepQueued))
+	return !sv.record.Spec.Strategy.InOrder() && !c.IsSupervisor() && (c.Probation || c.inStep(stepQueued))
 }
 
 // mayStayPending reports whether a rollout continues although the child in turn has no node: the child had
 // no node before the rollout either, or its node has failed. In an apply, this holds only for replicas.
 func (sv *supervisor) mayStayPending(c *Child) bool {
-	if !c.inStep(StepActive) || c.Spec.ReplicaOf == "" && !sv.record.restarting() {
+	if !c.inStep(stepActive) || c.Spec.ReplicaOf == "" && !sv.record.restarting() {
 		return false
 	}
 	wasDown := c.Swap != nil && c.Swap.Down

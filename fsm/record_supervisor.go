@@ -19,7 +19,7 @@ type Supervisor struct {
 	StartedAt int64        `cbor:"8,keyasint,omitempty"` // wall time at which its start completed, or else began, Unix ns
 	// Op is the one operation in progress; nil = none (protocol.md, Operations and their queue).
 	Op *Op `cbor:"9,keyasint,omitempty"`
-	// Queue holds the requests that wait for Op to end, in order; at most MaxQueue. See otp_queue.go.
+	// Queue holds the requests that wait for Op to end, in order; at most maxQueue. See otp_queue.go.
 	Queue []Queued `cbor:"10,keyasint,omitempty"`
 	// Stamps are the cluster times of the counted restarts that may still be within the window, ascending (S15).
 	Stamps              []int64 `cbor:"11,keyasint,omitempty"`
@@ -50,11 +50,11 @@ type OpKind uint8
 
 // The operations of a supervisor.
 const (
-	OpStarting   OpKind = 1 // its initial children start (S12)
+	opStarting   OpKind = 1 // its initial children start (S12)
 	OpGroup      OpKind = 2 // an ordered group restart or manual start (S8–S11)
-	OpStopping   OpKind = 3 // its children stop in reverse start order (S13)
-	OpApplying   OpKind = 4 // a manifest is being applied
-	OpRestarting OpKind = 5 // its children restart in turns
+	opStopping   OpKind = 3 // its children stop in reverse start order (S13)
+	opApplying   OpKind = 4 // a manifest is being applied
+	opRestarting OpKind = 5 // its children restart in turns
 )
 
 // Op is the operation in progress of a supervisor. It is immutable.
@@ -63,9 +63,9 @@ type Op struct {
 	// Cursor is the Order of the child whose stop the operation waits for. Later children have
 	// stopped.
 	Cursor uint64 `cbor:"2,keyasint,omitempty"`
-	// Left counts the children whose start an OpStarting or OpApplying still awaits.
+	// Left counts the children whose start an opStarting or opApplying still awaits.
 	Left int `cbor:"3,keyasint,omitempty"`
-	// Starters are the requests that wait for the start. In an OpStopping they fail with Problem when
+	// Starters are the requests that wait for the start. In an opStopping they fail with Problem when
 	// the stop ends.
 	Starters []string     `cbor:"4,keyasint,omitempty"`
 	Problem  *sup.Problem `cbor:"5,keyasint,omitempty"`
@@ -76,7 +76,7 @@ type Op struct {
 	// Down is the Order from which a restarting group is being stopped, or 0.
 	Down uint64 `cbor:"8,keyasint,omitempty"`
 
-	// Next is the manifest of an OpApplying until it is adopted. Changes is the plan of an apply,
+	// Next is the manifest of an opApplying until it is adopted. Changes is the plan of an apply,
 	// including one that starts the supervisor. Missed counts the children that failed to start;
 	// Problem is the first failure.
 	Next    *sup.Spec    `cbor:"9,keyasint,omitempty"`
@@ -85,13 +85,13 @@ type Op struct {
 
 	// NotBefore is the earliest cluster time at which a stopped group may start (S15).
 	NotBefore int64 `cbor:"12,keyasint,omitempty" since:"2"`
-	// Now is set if an OpStopping kills all children immediately (S48).
+	// Now is set if an opStopping kills all children immediately (S48).
 	Now bool `cbor:"13,keyasint,omitempty" since:"2"`
 
-	// Singly is set if an OpApplying is a rolling update, and Early if it has stopped at a failure.
+	// Singly is set if an opApplying is a rolling update, and Early if it has stopped at a failure.
 	Singly bool `cbor:"20,keyasint,omitempty" since:"2"`
 	Early  bool `cbor:"21,keyasint,omitempty" since:"2"`
-	// Rest are the initial children of an OpStarting that CarryOn has yet to add.
+	// Rest are the initial children of an opStarting that CarryOn has yet to add.
 	Rest []sup.ChildSpec `cbor:"22,keyasint,omitempty" since:"2"`
 	// Returning describes the last initial children, which the supervisor had before it stopped. It is
 	// kept until Rest is empty.
@@ -116,9 +116,9 @@ type Queued struct {
 	By             string          `cbor:"590,keyasint,omitempty" since:"5"` // who requested the apply
 }
 
-func (rec *Supervisor) starting() bool { return rec.Op != nil && rec.Op.Kind == OpStarting }
-func (rec *Supervisor) stopping() bool { return rec.Op != nil && rec.Op.Kind == OpStopping }
-func (rec *Supervisor) applying() bool { return rec.Op != nil && rec.Op.Kind == OpApplying }
+func (rec *Supervisor) starting() bool { return rec.Op != nil && rec.Op.Kind == opStarting }
+func (rec *Supervisor) stopping() bool { return rec.Op != nil && rec.Op.Kind == opStopping }
+func (rec *Supervisor) applying() bool { return rec.Op != nil && rec.Op.Kind == opApplying }
 
 // stopsGroup reports whether the children of a restarting group are being stopped.
 func (rec *Supervisor) stopsGroup() bool { return rec.Op != nil && rec.Op.Down != 0 }
@@ -150,7 +150,7 @@ func (rec *Supervisor) governingSpec() *sup.Spec {
 
 // restarting reports whether a rolling restart is in progress. The restart of a group is an OpGroup
 // instead.
-func (rec *Supervisor) restarting() bool { return rec.Op != nil && rec.Op.Kind == OpRestarting }
+func (rec *Supervisor) restarting() bool { return rec.Op != nil && rec.Op.Kind == opRestarting }
 
 // queuesWithoutOperation is true only while an apply waits for the start of an added child (S55a).
 func (rec *Supervisor) queuesWithoutOperation() bool { return rec.Op == nil && len(rec.Queue) > 0 }

@@ -191,10 +191,10 @@ func TestStoppedTreesCountAsSupervisorsUntilTheirKeysAreDeleted(t *testing.T) {
 	p.run(removeKeys + "stop app | finish")
 	p.ask(Command{Set: &Set{RetainedBytes: 1}})
 	p.want("retained_bytes", p.s.RetainedBytes(), "0")
-	p.s.running += MaxSupervisors - 1
+	p.s.running += maxSupervisors - 1
 	p.want("another start", p.s.mayClaim(new(spec("other"))).Code, string(sup.CodeQuotaExceeded))
 	p.want("its own start", p.s.mayClaim(new(spec("app"))), "<nil>")
-	p.s.running -= MaxSupervisors - 1
+	p.s.running -= maxSupervisors - 1
 	p.run("terminate app/keys | resume app")
 	p.wantOutcome(sup.CodeNotRetained)
 }

@@ -63,7 +63,7 @@ func checkOldestKeyIsEvicted(t tb) {
 	w := newWorldOf(t, 3)
 	w.register("n1")
 	oldest := w.ask(Command{Drain: &Drain{Node: "n1"}})
-	for i := range MaxKeys { // Apply would take several times as long
+	for i := range maxKeys { // Apply would take several times as long
 		ordered.Add(&w.s.requests.own, &request{Key: strconv.Itoa(i), Own: true, Born: testClock + 1})
 	}
 	w.s.Apply(w.s.index+1, Entry{Clock: testClock + 1})

@@ -111,7 +111,7 @@ func (s *State) planNested(n sup.Name, spec *sup.Spec) startPlan {
 		return plan
 	}
 	sv := newSupervisor(&Supervisor{Name: n, Spec: spec})
-	room := MaxSupervisors - s.countSupervisors("") - spec.Supervisors() // how many supervisors may still return
+	room := maxSupervisors - s.countSupervisors("") - spec.Supervisors() // how many supervisors may still return
 	for _, c := range t.nestedReturning(n, spec) {
 		child := returningSpec(sv, spec, c)
 		p := cmp.Or(s.mayReturn(sv.record, &child), s.checkSecrets(child.SecretNames()))
@@ -172,9 +172,9 @@ func portsOf(spec *sup.ChildSpec) (ports []int) {
 	return ports
 }
 
-// CheckKeptChildren refuses a manifest that conflicts with the dynamic children that c keeps. It remains
+// checkKeptChildren refuses a manifest that conflicts with the dynamic children that c keeps. It remains
 // for compatibility; admission uses WithReturningChildren.
-func (s *State) CheckKeptChildren(c *StartSupervisor) *sup.Problem {
+func (s *State) checkKeptChildren(c *StartSupervisor) *sup.Problem {
 	_, p := s.withReturning(c.mode(), &c.Spec)
 	return p
 }

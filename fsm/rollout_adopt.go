@@ -78,7 +78,7 @@ func (tx *txn) adoptChildren(sv *supervisor, specs []sup.ChildSpec) {
 			tx.awaitStartInApply(sv, tx.addChild(sv, specs[i]))
 		case c.Schedule != nil:
 			tx.updateSchedule(sv, c, &specs[i])
-		case c.Part == PartReplaced:
+		case c.Part == partReplaced:
 			tx.restartWithSpec(sv, c, &specs[i])
 		case c.Spec.PerNode && len(c.Spec.RestartFields(specs[i])) > 0:
 			// The rollout has skipped this member (skipsMember).
@@ -93,7 +93,7 @@ func (tx *txn) adoptChildren(sv *supervisor, specs []sup.ChildSpec) {
 // childrenToReplace returns the children that an apply stopped in order to restart them.
 func (sv *supervisor) childrenToReplace() (children []*Child) {
 	for c := range sv.children.All() {
-		if c.Part == PartReplaced {
+		if c.Part == partReplaced {
 			children = append(children, c)
 		}
 	}

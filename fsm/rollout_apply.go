@@ -59,7 +59,7 @@ func (tx *txn) beginApply(sv *supervisor, key, by string, c *ApplyManifest) Resu
 	if !isScaling {
 		tx.noteAttempted(sv, spec, changes)
 	}
-	op := &Op{Kind: OpApplying, Next: new(*spec), Changes: changes, Waiters: requestKeys(key), Scaled: c.Scaled}
+	op := &Op{Kind: opApplying, Next: new(*spec), Changes: changes, Waiters: requestKeys(key), Scaled: c.Scaled}
 	op.Singly = tx.has(feature.RollingUpdates) && !spec.Strategy.InOrder()
 	tx.beginStopPhase(sv, op, c.Force)
 	return Result{Status: Pending}
@@ -110,7 +110,7 @@ func (tx *txn) beginStopPhase(sv *supervisor, op *Op, force bool) {
 	for _, c := range slices.Collect(sv.children.All()) {
 		part := parts[c.Key.Child]
 		if c.Why == WhyTerminate && !sv.record.hasTemplate() {
-			part = PartGone // recreated if the manifest lists it
+			part = partGone // recreated if the manifest lists it
 		}
 		if part != partNone {
 			tx.assignPart(sv, c, part)
@@ -141,9 +141,9 @@ func partsOf(changes []sup.Change) map[sup.ChildID]Part {
 	for _, ch := range changes {
 		switch ch.Action {
 		case sup.ChangeStop:
-			parts[ch.Child] = PartGone
+			parts[ch.Child] = partGone
 		case sup.ChangeRestart:
-			parts[ch.Child] = PartReplaced
+			parts[ch.Child] = partReplaced
 		}
 	}
 	return parts
@@ -158,9 +158,9 @@ func (tx *txn) assignPart(sv *supervisor, c *Child, part Part) {
 	c.Part, c.Swap = part, swap
 	tx.setMoveTarget(c, "")
 	if c.Why != whyNone && c.Why != WhyTerminate { // a stop is in progress or deferred
-		c.Why = WhyChange
+		c.Why = whyChange
 	}
-	if part == PartGone {
+	if part == partGone {
 		c = tx.answerStartWaiters(sv, c, tx.removedByApply(c.Key))
 		if c.Phase == Unplaced && c.Why == whyNone {
 			tx.drop(sv, c, nil)
@@ -173,7 +173,7 @@ func (tx *txn) handleApplyExit(sv *supervisor, c *Child) {
 	switch {
 	case sv.inRollingUpdate():
 		tx.beginReplacement(sv, c)
-	case c.Part == PartGone:
+	case c.Part == partGone:
 		tx.drop(sv, c, tx.removedByApply(c.Key))
 	}
 }
@@ -197,7 +197,7 @@ func (tx *txn) stepApply(sv *supervisor) bool {
 	}
 	for c := range sv.downTo(0) { // from the cursor back to the first child
 		if c.Phase != Unplaced && c.stoppedByApply() {
-			tx.stopAtCursor(sv, c, WhyChange)
+			tx.stopAtCursor(sv, c, whyChange)
 			return false
 		}
 	}
@@ -209,7 +209,7 @@ func (tx *txn) stepApply(sv *supervisor) bool {
 func (tx *txn) stopReplaced(sv *supervisor) {
 	for _, c := range sv.childrenToReplace() {
 		if c.Phase == Placed || c.Phase == Running {
-			tx.stopSlot(sv, c, WhyChange)
+			tx.stopSlot(sv, c, whyChange)
 		}
 	}
 }
@@ -264,7 +264,7 @@ func (s *State) applyOutcome(n sup.Name, op *Op) *Outcome {
 // abortApply fails the requests of an apply or rolling restart that the stop of its supervisor
 // interrupts. op may be nil or of another kind.
 func (tx *txn) abortApply(sv *supervisor, op *Op, p *sup.Problem) {
-	if op == nil || op.Kind != OpApplying && op.Kind != OpRestarting {
+	if op == nil || op.Kind != opApplying && op.Kind != opRestarting {
 		return
 	}
 	for _, key := range op.Waiters {
@@ -272,8 +272,8 @@ func (tx *txn) abortApply(sv *supervisor, op *Op, p *sup.Problem) {
 	}
 }
 
-// ResolveRollback returns the apply that a rollback would perform now.
-func (s *State) ResolveRollback(c *Rollback) (*ApplyManifest, *sup.Problem) {
+// resolveRollback returns the apply that a rollback would perform now.
+func (s *State) resolveRollback(c *Rollback) (*ApplyManifest, *sup.Problem) {
 	if c.Revision == 0 {
 		return nil, sup.InvalidSpec([]sup.FieldError{{Location: "revision", Message: "revision numbers start at 1"}})
 	}
@@ -288,7 +288,7 @@ func (s *State) ResolveRollback(c *Rollback) (*ApplyManifest, *sup.Problem) {
 }
 
 func (tx *txn) rollback(key string, c *Rollback) Result {
-	apply, p := tx.ResolveRollback(c)
+	apply, p := tx.resolveRollback(c)
 	if p != nil {
 		return refused(p)
 	}

@@ -69,7 +69,7 @@ func (tx *txn) markCancelled(sv *supervisor) (nested []*supervisor) {
 	tx.editRollout(sv).Cancelled = true
 	for c := range sv.children.All() {
 		switch {
-		case c.inStep(StepNested):
+		case c.inStep(stepNested):
 			nested = append(nested, tx.subtree(c))
 		case c.isUnprovenReplacement() && tx.awaitedSibling(sv, c, tx.unresponsive) == nil:
 			tx.reopenReplacement(sv, tx.editChild(sv, c))
@@ -81,7 +81,7 @@ func (tx *txn) markCancelled(sv *supervisor) (nested []*supervisor) {
 // isUnprovenReplacement reports whether c has replaced a running child, and is ready but not yet
 // available. A job is left to finish.
 func (c *Child) isUnprovenReplacement() bool {
-	if !c.inStep(StepActive) || c.Phase != Running {
+	if !c.inStep(stepActive) || c.Phase != Running {
 		return false
 	}
 	return c.Step.Previous != nil && !c.Step.beganOutOfService() && !c.Spec.IsJob()
@@ -97,7 +97,7 @@ func (tx *txn) revertAwaitedStarts(sv *supervisor, p *sup.Problem) {
 		case c.Phase == Unplaced:
 			tx.restoreChild(sv, c, c.Swap, p)
 		case c.Phase == Stopping || !c.Spec.IsJob(): // a job is left to finish
-			tx.stopSlot(sv, c, WhyChange) // startReplacement restores it after its exit
+			tx.stopSlot(sv, c, whyChange) // startReplacement restores it after its exit
 		}
 	}
 }
@@ -105,10 +105,10 @@ func (tx *txn) revertAwaitedStarts(sv *supervisor, p *sup.Problem) {
 // stopAwaitedJobs reverts the jobs that revertAwaitedStarts has left to finish, at every level below sv.
 func (tx *txn) stopAwaitedJobs(sv *supervisor) {
 	for _, c := range slices.Collect(sv.children.All()) {
-		if c.inStep(StepNested) {
+		if c.inStep(stepNested) {
 			tx.stopAwaitedJobs(tx.subtree(c))
 		} else if c.Part == PartStarts && c.Phase == Placed {
-			tx.stopSlot(sv, c, WhyChange)
+			tx.stopSlot(sv, c, whyChange)
 		}
 	}
 }
@@ -116,7 +116,7 @@ func (tx *txn) stopAwaitedJobs(sv *supervisor) {
 // revertDisconnected lets a cancelled rollout end without the node of a disconnected child: the
 // pending stop becomes a restart with the previous spec. It returns the child's current record.
 func (tx *txn) revertDisconnected(sv *supervisor, c *Child) *Child {
-	stopsToRevert := c.Part == PartStarts && c.Why == WhyChange && c.Swap != nil && !c.Swap.Idle
+	stopsToRevert := c.Part == PartStarts && c.Why == whyChange && c.Swap != nil && !c.Swap.Idle
 	if !c.Disconnected() || !stopsToRevert || !sv.record.isCancellingRollout() {
 		return c
 	}
@@ -131,7 +131,7 @@ func (tx *txn) revertDisconnected(sv *supervisor, c *Child) *Child {
 	}
 	c = tx.setSpec(sv, c, old)
 	tx.finishPart(sv, c, nil)
-	c.Why = WhyRestart
+	c.Why = whyRestart
 	return c
 }
 
@@ -148,8 +148,8 @@ func (tx *txn) cancelStalledRollout(sv *supervisor) {
 			continue
 		}
 		tx.finishPart(sv, c, nil)
-		if c.Why == WhyChange {
-			tx.editChild(sv, sv.children.Get(c.Key.Child)).Why = WhyRestart
+		if c.Why == whyChange {
+			tx.editChild(sv, sv.children.Get(c.Key.Child)).Why = whyRestart
 		} else {
 			tx.countProgress(sv) // it keeps its new spec
 		}

@@ -33,7 +33,7 @@ func (tx *txn) failRolloutOnExit(sv *supervisor, c *Child, action exitAction, p 
 		tx.endTurn(sv, c)
 		return false
 	}
-	if c.inStep(StepDone) {
+	if c.inStep(stepDone) {
 		tx.uncountProgress(sv)
 	}
 	tx.reopenReplacement(sv, c)
@@ -44,7 +44,7 @@ func (tx *txn) failRolloutOnExit(sv *supervisor, c *Child, action exitAction, p 
 // exitFailsRollout reports whether c has failed during its turn, or afterwards while it was monitored.
 func (s *State) exitFailsRollout(c *Child, action exitAction) bool {
 	countsAsCrash := action == exitCrash // also true of a permanent child that exits with status 0
-	if c.inStep(StepActive) {
+	if c.inStep(stepActive) {
 		return c.crashedLast() || countsAsCrash
 	}
 	crashed := c.crashedLast() || countsAsCrash && s.monitorTime(c) > 0
@@ -76,7 +76,7 @@ func (tx *txn) failRollout(sv *supervisor, p *sup.Problem) {
 	// An apply to a group stops all changed children before it starts any. Those that are down by now
 	// start again with their old specs.
 	for c := range sv.children.All() {
-		awaitsReplacement := c.Part == PartReplaced && c.isDown() && c.Swap != nil
+		awaitsReplacement := c.Part == partReplaced && c.isDown() && c.Swap != nil
 		if awaitsReplacement && !c.staysDownIfRestored(c.Swap) {
 			tx.queueRestart(sv, c)
 		}
@@ -92,7 +92,7 @@ func (tx *txn) haltRollout(sv *supervisor, p *sup.Problem) {
 	r := tx.editRollout(sv)
 	r.Halted, r.Stepping = true, false
 	for _, c := range slices.Collect(sv.children.All()) {
-		if c.inStep(StepNested) {
+		if c.inStep(stepNested) {
 			tx.failRollout(tx.subtree(c), p)
 		} else if c.Step != nil {
 			tx.discardStep(sv, c, p)
@@ -109,7 +109,7 @@ func (tx *txn) discardStep(sv *supervisor, c *Child, p *sup.Problem) {
 	step := c.Step
 	c = tx.editChild(sv, c)
 	c.Step = nil
-	inTurn := step.State == StepActive
+	inTurn := step.State == stepActive
 	keepsNewSpec := inTurn && c.Part == partNone && c.Phase != Unplaced // the replacement has started
 	if keepsNewSpec && sv.record.applying() && tx.has(feature.PartialApplies) {
 		tx.countProgress(sv)
@@ -117,12 +117,12 @@ func (tx *txn) discardStep(sv *supervisor, c *Child, p *sup.Problem) {
 	switch {
 	case step.Previous != nil && c.hasDeferredStart():
 		tx.restoreChild(sv, c, step.Previous, p) // it must not start the failed version later
-	case inTurn && c.Why != WhyChange: // the old version is no longer being stopped
+	case inTurn && c.Why != whyChange: // the old version is no longer being stopped
 		c.Probation = true
 	case inTurn && c.Disconnected(): // it still has its old spec, so do not await its node
 		tx.finishPart(sv, c, nil)
-		c.Why = WhyRestart
-	case step.State == StepDone && (c.Spec.ReplicaOf != "" || tx.monitorTime(c) > 0):
+		c.Why = whyRestart
+	case step.State == stepDone && (c.Spec.ReplicaOf != "" || tx.monitorTime(c) > 0):
 		c.Probation = true
 	}
 }

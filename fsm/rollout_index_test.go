@@ -28,10 +28,10 @@ func checkStepIndexes(t tb, s *State) {
 			if _, watched := x.watched[c.Key.Child]; c.unsettled() && !watched {
 				t.Fatalf("%s is not watched", c.Key)
 			}
-			if x.watched[c.Key.Child] == turnAwaitsReport && (c.Turn == nil || c.Turn.Suspended || c.Step == nil || c.inStep(StepQueued) || c.inStep(StepDone)) {
+			if x.watched[c.Key.Child] == turnAwaitsReport && (c.Turn == nil || c.Turn.Suspended || c.Step == nil || c.inStep(stepQueued) || c.inStep(stepDone)) {
 				t.Fatalf("%s is counted as an active turn, but has no turn or step in progress: %s", c.Key, compact(c))
 			}
-			if c.inStep(StepQueued) && !slices.Contains(queue, c.Key.Child) {
+			if c.inStep(stepQueued) && !slices.Contains(queue, c.Key.Child) {
 				t.Fatalf("%s is missing from the queue", c.Key)
 			}
 		}
@@ -168,7 +168,7 @@ func TestReplacementSkipsSettledChildren(t *testing.T) {
 func TestRolloutEntryDoesNotVisitEveryChild(t *testing.T) {
 	w := beginLargeRollout(t, rolloutShapes[0].children, 1100)
 	// Visiting this record panics: it claims a turn that it does not have.
-	w.s.Child(key("app", "web.1000")).Step = &Step{State: StepActive}
+	w.s.Child(key("app", "web.1000")).Step = &Step{State: stepActive}
 	w.s.Apply(w.s.Index()+1, Entry{Commands: []Command{{Tick: &Tick{}}}})
 	if n := len(w.s.supervisors.Get("app").steps.watched); n != sup.MaxAtOnce {
 		t.Errorf("%d children are watched, want the %d that hold a turn", n, sup.MaxAtOnce)

@@ -34,7 +34,7 @@ func (tx *txn) beginRestart(sv *supervisor, key string, req *RollingRestart) Res
 			r.Total += tx.countRestartable(c, req.Secret)
 		}
 	}
-	tx.edit(sv).Op = &Op{Kind: OpRestarting, Waiters: requestKeys(key)}
+	tx.edit(sv).Op = &Op{Kind: opRestarting, Waiters: requestKeys(key)}
 	tx.beginRollout(sv, r)
 	return Result{Status: Pending}
 }
@@ -90,7 +90,7 @@ func (tx *txn) skipStep(sv *supervisor, c *Child) {
 func (tx *txn) restartInTurn(sv *supervisor, c *Child) {
 	c.Crashes, c.NotBefore = 0, 0
 	if c.Phase != Unplaced {
-		tx.stopSlot(sv, c, WhyRestart)
+		tx.stopSlot(sv, c, whyRestart)
 	}
 }
 

@@ -165,7 +165,7 @@ func (tx *txn) beginSubtree(sv *supervisor, c *Child, t *Turn) bool {
 		return false
 	}
 	c = tx.setTurn(sv, c, t)
-	tx.setStepState(sv, c, StepNested)
+	tx.setStepState(sv, c, stepNested)
 	tx.editRollout(sv).Subtrees++
 	if sv.record.restarting() {
 		r := sv.record.Rollout

@@ -79,7 +79,7 @@ func (sv *supervisor) nextDeclares(id sup.ChildID) bool {
 
 // scalesDown reports whether an apply removes a replica rather than updating or renaming its set.
 func (sv *supervisor) scalesDown(c *Child) bool {
-	hasUnfinishedStep := c.inStep(StepQueued) || c.inStep(StepActive)
+	hasUnfinishedStep := c.inStep(stepQueued) || c.inStep(stepActive)
 	if !hasUnfinishedStep || !sv.rollsOutManifest() || sv.nextDeclares(c.Key.Child) {
 		return false
 	}

@@ -66,9 +66,9 @@ func (tx *txn) expireRun(req *ExpireRun) Result {
 		tx.endAttempt(sv, tx.cancelStart(sv, c))
 	case c.Phase == Stopping: // its exit ends the run
 	case sv.record.stopping():
-		tx.stopSlot(sv, c, WhyShutdown)
+		tx.stopSlot(sv, c, whyShutdown)
 	default:
-		tx.stopSlot(sv, c, WhyRestart) // a scheduled child does not restart; its exit leads to endAttempt
+		tx.stopSlot(sv, c, whyRestart) // a scheduled child does not restart; its exit leads to endAttempt
 	}
 	return Result{Status: OK}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/supnode/supnode/internal/api/phrase"
 	"github.com/supnode/supnode/internal/format"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -156,7 +157,7 @@ func TestScheduleInfoReportsLateJobsAndWrongClocks(t *testing.T) {
 func TestHistoryKeepsCausesAndFailures(t *testing.T) {
 	p := newCronPlayer(t, sup.Schedule{Retries: 2})
 	p.play("due | unfit cron/job no | initfailed cron/job env_file is missing | advance 15s | down n1 | down n2 | nodes n3 | advance 1m")
-	p.play("ended cron/job error exit status 3" + sup.BackgroundKilled + " said=quota")
+	p.play("ended cron/job error exit status 3" + phrase.BackgroundKilled + " said=quota")
 	p.want("failure", p.s.Child(jobKey).ScheduleInfo(0, time.Unix(0, 0)).Failure, "failed (exit status 3)")
 	for range 2 * MaxRuns {
 		p.apply(p.proposal())

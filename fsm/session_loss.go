@@ -33,7 +33,7 @@ func (tx *txn) loseNode(m *member, why string, failed bool, crash *sup.Crash) {
 		tx.failDeliveries(m.node.Name)
 	}
 	if failed {
-		e := sup.Event{Type: sup.EventNodeFailureDetected, Node: m.node.Name, Reason: truncate(why, MaxReason)}
+		e := sup.Event{Type: sup.EventNodeFailureDetected, Node: m.node.Name, Reason: truncate(why, maxReason)}
 		if why == whyReregistered {
 			e.Reason = tx.text("it restarted or its lease expired")
 		}

@@ -159,7 +159,7 @@ func (tx *txn) nodeLeft(c *Left) Result {
 	tx.forgetOrphans(c.Node)
 	e := sup.Event{Type: sup.EventNodeLeft, Node: c.Node}
 	if c.Why != "" && m.slots.len() > 0 {
-		e.Reason = truncate(c.Why, MaxReason)
+		e.Reason = truncate(c.Why, maxReason)
 		for _, slot := range tx.affected(m) {
 			e.AffectedChildren = append(e.AffectedChildren, slot.Key)
 		}

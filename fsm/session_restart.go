@@ -68,12 +68,12 @@ func (s *State) restartObstacle(n *Node, to *Restarting) string {
 }
 
 func (tx *txn) announceRestart(n *Node, c *Restarting) {
-	next := &NodeRestart{Attempt: 1, Status: sup.RestartMovingActors, Version: truncate(c.Version, MaxReason), Guardian: c.Guardian}
+	next := &NodeRestart{Attempt: 1, Status: sup.RestartMovingActors, Version: truncate(c.Version, maxReason), Guardian: c.Guardian}
 	if n.Restart != nil {
 		next.Attempt += n.Restart.Attempt
 	}
 	n.Restart, n.Level = next, min(n.Level, c.Level) // the restart may fail, so an Upgrade must suit both binaries
-	tx.emit(sup.Event{Type: sup.EventNodeRestarting, Node: n.Name, Reason: next.Version, By: truncate(c.By, MaxReason)})
+	tx.emit(sup.Event{Type: sup.EventNodeRestarting, Node: n.Name, Reason: next.Version, By: truncate(c.By, maxReason)})
 }
 
 // resumeNode ends a node's extended lease and its restart (U5).
@@ -85,7 +85,7 @@ func (tx *txn) resumeNode(n *Node, c *Resumed) {
 	n.Level, n.Loopback = c.Level, c.Loopback
 	if c.Failure != "" {
 		n.Restart = n.Restart.with(sup.RestartFailed, truncate(c.Failure, MaxDetail))
-		tx.emit(sup.Event{Type: sup.EventNodeRestartFailed, Node: n.Name, Reason: truncate(c.Failure, MaxReason)})
+		tx.emit(sup.Event{Type: sup.EventNodeRestartFailed, Node: n.Name, Reason: truncate(c.Failure, maxReason)})
 		return
 	}
 	n.Restart, n.Admin, n.Tags, n.Behaviors = n.Restart.with(sup.RestartDone, ""), c.Admin, c.Tags, c.Behaviors

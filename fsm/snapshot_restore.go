@@ -24,7 +24,7 @@ type compressedError struct{}
 func (compressedError) Error() string { return "the file is compressed with gzip; decompress it first" }
 func (compressedError) Unwrap() error { return ErrCorrupt }
 
-// Restore reads the state that a snapshot holds. The error is ErrCorrupt, ErrUnknownVersion or the reader's.
+// Restore reads the state that a snapshot holds. The error is ErrCorrupt, errUnknownVersion or the reader's.
 // It uses one core, because a running server calls it to verify each of its snapshots.
 func Restore(r io.Reader) (*State, error) { return Options{}.Restore(r) }
 
@@ -69,7 +69,7 @@ func restore(r io.Reader, o restoreOptions) (_ *State, err error) {
 		return nil,
 			fmt.Errorf(
 				"snapshot requires cluster version %d, but this supnode supports at most %d: run the version that wrote it or a later one: %w",
-				v, format.Version, ErrUnknownVersion)
+				v, format.Version, errUnknownVersion)
 	}
 	s := o.New()
 	b := builder{tx: s.begin()}

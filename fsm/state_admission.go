@@ -44,8 +44,8 @@ func (s *State) mayStart(spec *sup.Spec, assumedSecrets ...string) *sup.Problem 
 
 // mayClaim checks that the quota, names, secrets, ports and routes that a new supervisor needs are available.
 func (s *State) mayClaim(spec *sup.Spec, assumedSecrets ...string) *sup.Problem {
-	if s.countSupervisors(spec.Name)+spec.Supervisors() > MaxSupervisors {
-		return s.quota(spec.Name, "", "supervisors", MaxSupervisors)
+	if s.countSupervisors(spec.Name)+spec.Supervisors() > maxSupervisors {
+		return s.quota(spec.Name, "", "supervisors", maxSupervisors)
 	}
 	if p := s.mayName(spec.Name, spec.Children, ""); p != nil {
 		return p
@@ -71,8 +71,8 @@ func (s *State) mayApply(sv *supervisor, spec *sup.Spec, assumedSecrets ...strin
 		return s.supervisorStopped(rec)
 	case rec.Spec.Strategy != spec.Strategy:
 		return s.strategyChanged(rec, spec.Strategy)
-	case s.countSupervisors("")-had+spec.Supervisors() > MaxSupervisors:
-		return s.quota(rec.Name, "", "supervisors", MaxSupervisors)
+	case s.countSupervisors("")-had+spec.Supervisors() > maxSupervisors:
+		return s.quota(rec.Name, "", "supervisors", maxSupervisors)
 	}
 	if p := s.mayName(rec.Name, spec.Children, rec.Name); p != nil {
 		return p
@@ -115,8 +115,8 @@ func mayRun(spec *sup.Spec) *sup.Problem {
 
 // mayHave refuses children that a supervisor may not have, at any depth.
 func (s *State) mayHave(n sup.Name, spec *sup.Spec) *sup.Problem {
-	if len(spec.Children) > MaxChildren {
-		return s.quota(n, "", "children of a supervisor", MaxChildren)
+	if len(spec.Children) > maxChildren {
+		return s.quota(n, "", "children of a supervisor", maxChildren)
 	}
 	ids := make(map[sup.ChildID]bool, len(spec.Children))
 	for i := range spec.Children {
@@ -165,8 +165,8 @@ func (s *State) mayName(n sup.Name, children []sup.ChildSpec, own sup.Name) *sup
 			return s.nameTaken(name, k)
 		}
 	}
-	if newNames > 0 && s.names.Len()+newNames > MaxNames {
-		return s.quota(n, "", "names of children", MaxNames)
+	if newNames > 0 && s.names.Len()+newNames > maxNames {
+		return s.quota(n, "", "names of children", maxNames)
 	}
 	return nil
 }

@@ -81,7 +81,7 @@ func (s *State) RoomForKeys(n sup.Name) int {
 		return 0
 	}
 	sv := s.supervisors.Get(n)
-	return max(cmp.Or(sv.record.Spec.MaxChildren, MaxChildren)-sv.children.Len(), 0)
+	return max(cmp.Or(sv.record.Spec.MaxChildren, maxChildren)-sv.children.Len(), 0)
 }
 
 // createsActors reports whether n is running and its template is an actor. A message cannot create a

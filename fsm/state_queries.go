@@ -99,7 +99,7 @@ func (s *State) blockingChild(sv *supervisor) *Child {
 	if s.onHold || !startsInOrder || sv.busy() != 1 {
 		return nil
 	}
-	isUnawaitedApply := op.Kind == OpApplying && op.Next == nil && len(op.Waiters) == 0
+	isUnawaitedApply := op.Kind == opApplying && op.Next == nil && len(op.Waiters) == 0
 	if op.Kind != OpGroup && !isUnawaitedApply {
 		return nil
 	}
@@ -240,7 +240,7 @@ func (s *State) validWindow(rec *Supervisor) bool {
 
 // rolloutParent returns the parent whose rollout continues in sv, and sv's record there.
 func (s *State) rolloutParent(sv *supervisor) (*supervisor, *Child) {
-	if parent, c := s.parent(sv.record.Name); c != nil && c.inStep(StepNested) {
+	if parent, c := s.parent(sv.record.Name); c != nil && c.inStep(stepNested) {
 		return parent, c
 	}
 	return nil, nil

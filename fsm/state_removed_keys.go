@@ -53,7 +53,7 @@ func (s *State) evictableStopped() []sup.Name {
 	return slices.DeleteFunc(slices.Clone(s.stopped), s.stoppedWithKeys)
 }
 
-// countSupervisors returns the number of supervisors that count towards MaxSupervisors. It omits the
+// countSupervisors returns the number of supervisors that count towards maxSupervisors. It omits the
 // stopped supervisor top, which a start would replace.
 func (s *State) countSupervisors(top sup.Name) int {
 	count := s.running

@@ -26,13 +26,13 @@ func (s *State) monitorTime(c *Child) sup.Duration {
 
 // isMonitored reports whether c is on the target version, and its crash would still fail the rollout.
 func (s *State) isMonitored(c *Child) bool {
-	return c.inStep(StepDone) && (c.Spec.ReplicaOf != "" || s.monitorTime(c) > 0)
+	return c.inStep(stepDone) && (c.Spec.ReplicaOf != "" || s.monitorTime(c) > 0)
 }
 
 // awaitsMonitor reports whether a replaced child is running, but has yet to do so for its monitorTime.
 func (s *State) awaitsMonitor(sv *supervisor) bool {
 	for c := range sv.children.All() {
-		if c.inStep(StepDone) && s.runsReachably(c) && !s.available(c, s.monitorTime(c)) {
+		if c.inStep(stepDone) && s.runsReachably(c) && !s.available(c, s.monitorTime(c)) {
 			return true
 		}
 	}

@@ -248,7 +248,7 @@ func (s *State) whyWaiting(c *Child) string {
 		return c.PendingReason
 	case c.Wants && s.onHold:
 		return s.WhyHeld()
-	case c.Phase == Unplaced && c.Part == PartReplaced && !c.Due && !c.Wants:
+	case c.Phase == Unplaced && c.Part == partReplaced && !c.Due && !c.Wants:
 		return "waiting for the apply to stop the other children that it changes"
 	case !c.Due:
 		return ""

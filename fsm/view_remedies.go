@@ -38,7 +38,7 @@ func (s *State) startRemedy(c *Child) string {
 // that wait.
 func (s *State) isReleasedByCancel(c *Child) bool {
 	rec := s.Supervisor(c.Key.Supervisor)
-	restartsIndependently := c.inStep(StepActive) && !rec.Spec.Strategy.InOrder()
+	restartsIndependently := c.inStep(stepActive) && !rec.Spec.Strategy.InOrder()
 	return rec.rolling() && (c.Part == PartStarts || restartsIndependently)
 }
 

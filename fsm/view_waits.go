@@ -81,10 +81,10 @@ func (s *State) awaitedChild(sv *supervisor) *Child {
 		switch {
 		case rec.stopping(), rec.stopsGroup():
 			awaited = c.Phase == Stopping
-		case rec.Spec.Strategy.InOrder(), c.Part != partNone, c.inStep(StepActive), rec.starting() && !c.Started():
+		case rec.Spec.Strategy.InOrder(), c.Part != partNone, c.inStep(stepActive), rec.starting() && !c.Started():
 			awaited = c.isBusy()
 		}
-		if awaited || c.inStep(StepNested) {
+		if awaited || c.inStep(stepNested) {
 			return c
 		}
 	}
@@ -113,10 +113,10 @@ func (sv *supervisor) rolloutObstacle() *Child {
 		needed = sv.targetDependencies()
 	}
 	for c := range sv.children.All() {
-		if c.inStep(StepActive) && !c.Due {
+		if c.inStep(stepActive) && !c.Due {
 			return c
 		}
-		if c.inStep(StepQueued) || c.Due {
+		if c.inStep(stepQueued) || c.Due {
 			needed[c.Spec.ManifestID()] = true
 			for _, id := range c.Spec.After {
 				needed[id] = true

@@ -12,6 +12,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/actors/actorhost"
 	"github.com/supnode/supnode/internal/actors/alarm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/format/feature"
 	"github.com/supnode/supnode/node/internal/request"
 	sup "github.com/supnode/supnode/supervisor"
@@ -20,7 +21,7 @@ import (
 // Checkpoint returns the state last saved for a child, and whether there is one.
 func (n *Node) Checkpoint(ctx context.Context, child sup.Ref) (state []byte, found bool, err error) {
 	k := sup.KeyOf(child.Key())
-	a, err := n.Read(ctx, Query{Kind: QueryCheckpoint, Supervisor: k.Supervisor, Child: k.Child})
+	a, err := n.read(ctx, backend.Query{Kind: backend.QueryCheckpoint, Supervisor: k.Supervisor, Child: k.Child})
 	if err != nil || a.Checkpoint == nil {
 		return nil, false, err
 	}
@@ -112,13 +113,33 @@ func (n *Node) queuesMessages(ctx context.Context) (bool, error) {
 		return true, nil
 	}
 	err := request.RetryBusy(ctx, func() error {
-		a, err := n.Read(ctx, Query{Kind: QueryCluster})
+		a, err := n.read(ctx, backend.Query{Kind: backend.QueryCluster})
 		if err == nil && feature.MessageQueues.In(a.Cluster.Version) {
 			n.hasQueues.Store(true)
 		}
 		return err
 	})
 	return err == nil && n.hasQueues.Load(), err
+}
+
+// Alarms lists the pending alarms and undelivered durable messages of a child, or of all children of a
+// supervisor if k.Child is empty. If failing is set, it lists only those with a failed attempt.
+func (n *Node) Alarms(ctx context.Context, k sup.Key, failing bool) (all []sup.AlarmInfo, err error) {
+	for after := ""; ; {
+		a, err := n.read(ctx, backend.AlarmsQuery(k, after))
+		if err != nil {
+			return nil, err
+		}
+		for _, alarm := range a.Alarms {
+			if !failing || alarm.Attempts > 0 {
+				all = append(all, alarm)
+			}
+		}
+		if a.Next == "" {
+			return all, nil
+		}
+		after = a.Next
+	}
 }
 
 // CancelAlarm removes a pending alarm or an undelivered durable message of a child, by the name that
@@ -133,7 +154,7 @@ func (n *Node) CancelAlarm(ctx context.Context, k sup.Key, name string) error {
 			return err
 		}
 	}
-	a, err := n.Read(ctx, AlarmsQuery(k, ""))
+	a, err := n.read(ctx, backend.AlarmsQuery(k, ""))
 	if err != nil {
 		return err
 	}

@@ -7,24 +7,18 @@ import (
 	"strings"
 	"time"
 
+	"github.com/supnode/supnode/internal/api/backend"
+	"github.com/supnode/supnode/internal/api/reqctx"
 	"github.com/supnode/supnode/internal/stream/console"
 	"github.com/supnode/supnode/node/internal/actors/delivery"
 	"github.com/supnode/supnode/node/internal/admission/preflight"
-	"github.com/supnode/supnode/node/internal/exec/childlog"
 	"github.com/supnode/supnode/node/internal/platform/ports"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Types for reading the logs of commands.
-type (
-	LogQuery  = childlog.Query
-	LogPiece  = childlog.Piece
-	LogReader = childlog.Reader
-)
-
 // Logs returns a reader for the log of a command on any node. It works without a leader. Its errors, and
 // those of the reader, are *supervisor.Problem or the context's error.
-func (n *Node) Logs(ctx context.Context, q LogQuery) (log LogReader, err error) {
+func (n adapter) Logs(ctx context.Context, q backend.LogQuery) (log backend.LogReader, err error) {
 	ctx = withOutageReads(ctx)
 	if q.Access {
 		log, err = n.commands.AccessLog(ctx, q, n.routes.Owners())
@@ -38,22 +32,22 @@ func (n *Node) Logs(ctx context.Context, q LogQuery) (log LogReader, err error) 
 }
 
 // outageLog keeps a reader from waiting for a leader when it looks up nodes, children or runs.
-type outageLog struct{ LogReader }
+type outageLog struct{ backend.LogReader }
 
-func (l outageLog) Next(ctx context.Context) (LogPiece, error) {
+func (l outageLog) Next(ctx context.Context) (backend.LogPiece, error) {
 	return l.LogReader.Next(withOutageReads(ctx))
 }
 
 // ListLogs returns up to 1,000 current or former commands in a supervisor's tree that have a log on a reachable
 // node. It works even if no server knows the supervisor.
-func (n *Node) ListLogs(ctx context.Context, name sup.Name) ([]sup.Key, error) {
+func (n adapter) ListLogs(ctx context.Context, name sup.Name) ([]sup.Key, error) {
 	return n.commands.ListLogs(withOutageReads(ctx), name)
 }
 
 // FailedOutput returns the last 50 lines of a command's last failed run on the node at, with that run's secrets
 // masked. It returns "" unless the node remembers a run that ended within the given time. An empty at means the
 // child's current or last node.
-func (n *Node) FailedOutput(ctx context.Context, k sup.Key, at sup.NodeName, within time.Duration) (string, error) {
+func (n adapter) FailedOutput(ctx context.Context, k sup.Key, at sup.NodeName, within time.Duration) (string, error) {
 	return n.commands.FailedOutput(ctx, k, at, within)
 }
 
@@ -76,13 +70,10 @@ func (n *Node) SignalChild(ctx context.Context, k sup.Key, signal string) error 
 	return err
 }
 
-// A Tunnel is a connection to a port of a command. The caller must call Serve or Close.
-type Tunnel struct {
+// tunnel ends the service of a connection when the node shuts down.
+type tunnel struct {
 	n     *Node
-	inner interface {
-		Serve(context.Context, net.Conn)
-		Close()
-	}
+	inner backend.Tunnel
 }
 
 // Connect connects to a TCP port of a command on any node. If name is set, it selects the child with
@@ -90,17 +81,17 @@ type Tunnel struct {
 // ctx is done; it then returns the last failure. Errors are *supervisor.Problem.
 //
 // If k names a replica set, a ready replica is chosen. Port 0 means the port in the child's spec.
-func (n *Node) Connect(ctx context.Context, k sup.Key, name string, port int) (*Tunnel, error) {
+func (n adapter) Connect(ctx context.Context, k sup.Key, name string, port int) (backend.Tunnel, error) {
 	t, err := n.ports.Connect(ctx, k, name, port)
 	if err != nil {
 		return nil, err
 	}
-	return &Tunnel{n, t}, nil
+	return &tunnel{n.Node, t}, nil
 }
 
 // Serve copies data between client and the command until either side closes, ctx is done or the node
 // shuts down. The client must use the framing of package tunnel.
-func (t *Tunnel) Serve(ctx context.Context, client net.Conn) {
+func (t *tunnel) Serve(ctx context.Context, client net.Conn) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	done := make(chan struct{})
@@ -116,11 +107,11 @@ func (t *Tunnel) Serve(ctx context.Context, client net.Conn) {
 }
 
 // Close closes a tunnel that is not being served.
-func (t *Tunnel) Close() { t.inner.Close() }
+func (t *tunnel) Close() { t.inner.Close() }
 
 // Forward serves the protocol of `supnode forward` on carrier until the carrier fails, ctx is done
 // or the node shuts down. The target is as for Connect.
-func (n *Node) Forward(ctx context.Context, k sup.Key, name string, port int, carrier net.Conn) {
+func (n adapter) Forward(ctx context.Context, k sup.Key, name string, port int, carrier net.Conn) {
 	done := make(chan struct{})
 	target := ports.Target{Key: k, Name: name, Port: port}
 	n.callbacks.Go(func() { n.ports.Forward(ctx, target, carrier) }, func() { close(done) })
@@ -139,26 +130,24 @@ func (n *Node) ShutdownTimeout() time.Duration {
 
 // Console prepares the session of `supnode exec` with a command on any node. The program starts when
 // the tunnel is served. Errors are *supervisor.Problem or the context's error.
-//
-// It exists for package admin: the request and the tunnel's protocol are internal.
-func (n *Node) Console(ctx context.Context, k sup.Key, program console.ExecRequest) (*Tunnel, error) {
-	by, _ := ctx.Value(askerKey{}).(string)
+func (n adapter) Console(ctx context.Context, k sup.Key, program console.ExecRequest) (backend.Tunnel, error) {
+	by := reqctx.Requester(ctx)
 	c, err := n.commands.OpenConsole(ctx, k, program, by)
 	if err != nil {
 		return nil, err
 	}
-	return &Tunnel{n, c}, nil
+	return &tunnel{n.Node, c}, nil
 }
 
 // Usage returns the CPU and memory usage of running commands across the cluster. Nodes that do not
 // respond are listed in the result with an error.
 func (n *Node) Usage(ctx context.Context, q sup.UsageQuery) (sup.Usage, error) {
 	if q.Supervisor != "" && q.Child == "" { // a misspelled name must not look like an idle tree
-		exists := Query{Kind: QuerySupervisor, Supervisor: q.Supervisor}
+		exists := backend.Query{Kind: backend.QuerySupervisor, Supervisor: q.Supervisor}
 		if i := strings.LastIndexByte(string(q.Supervisor), '/'); i >= 0 {
-			exists = Query{Kind: QueryChild, Supervisor: q.Supervisor[:i], Child: sup.ChildID(q.Supervisor[i+1:])}
+			exists = backend.Query{Kind: backend.QueryChild, Supervisor: q.Supervisor[:i], Child: sup.ChildID(q.Supervisor[i+1:])}
 		}
-		if _, err := n.Read(ctx, exists); err != nil && !n.isReplicaSet(ctx, exists) {
+		if _, err := n.read(ctx, exists); err != nil && !n.isReplicaSet(ctx, exists) {
 			return sup.Usage{}, err
 		}
 	}
@@ -166,11 +155,11 @@ func (n *Node) Usage(ctx context.Context, q sup.UsageQuery) (sup.Usage, error) {
 }
 
 // isReplicaSet reports whether a query for a child names a replica set instead.
-func (n *Node) isReplicaSet(ctx context.Context, q Query) bool {
-	if q.Kind != QueryChild {
+func (n *Node) isReplicaSet(ctx context.Context, q backend.Query) bool {
+	if q.Kind != backend.QueryChild {
 		return false
 	}
 	q.Child += ".1"
-	_, err := n.Read(ctx, q)
+	_, err := n.read(ctx, q)
 	return err == nil
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/supnode/supnode/internal/api/backend"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -45,7 +46,7 @@ func TestSubscriptionChecksItsHistoryAgainOnceItReachesTheLeader(t *testing.T) {
 
 		c.isolate(follower)
 		go follow()
-		time.Sleep(historyCheckTimeout - 100*time.Millisecond)
+		time.Sleep(backend.HistoryCheckTimeout - 100*time.Millisecond)
 		go follow()
 		time.Sleep(150 * time.Millisecond)
 		c.net.Heal()

@@ -12,6 +12,8 @@ import (
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/actors/msgrelay"
+	"github.com/supnode/supnode/internal/api/backend"
+	"github.com/supnode/supnode/internal/api/reqctx"
 	"github.com/supnode/supnode/internal/host/pause"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/actors/courier"
@@ -205,7 +207,7 @@ func invalidMessage(k sup.Key, e *actor.MessageError) *sup.Problem {
 // first result to every caller with that key. It is for changes that Do cannot express, such as
 // TransferLeadership. request identifies the operation and its arguments; reusing a key with
 // another request fails with idempotency_key_reused.
-func (n *Node) Once(
+func (n adapter) Once(
 	ctx context.Context, key string, request []byte, run func(context.Context) (json.RawMessage, error),
 ) (json.RawMessage, error) {
 	if key == "" {
@@ -215,7 +217,7 @@ func (n *Node) Once(
 		"retry with the same Idempotency-Key, and if this error persists, check the cluster's state"}
 	var uncertain atomic.Pointer[sup.Problem]
 	reply, err := n.deliveries.Once(ctx, delivery.Message{Value: request}, key, func(detached context.Context) (json.RawMessage, error) {
-		reply, err := run(context.WithValue(detached, askerKey{}, ctx.Value(askerKey{})))
+		reply, err := run(reqctx.WithRequester(detached, reqctx.Requester(ctx)))
 		if p, ok := errors.AsType[*sup.Problem](err); ok && p.MayCommit {
 			uncertain.Store(p)
 			return nil, unknown // no_leader would release the key, and a retry could run twice
@@ -277,11 +279,11 @@ func (n *Node) activate(ctx context.Context, cmd *fsm.Activate, key string) (ind
 // subtreeMayReturn reports whether the supervisor of k is restarting, or is stopping and may then restart.
 // A stop counts only until stopDeadline.
 func (n *Node) subtreeMayReturn(ctx context.Context, k sup.Key, stopDeadline time.Time) bool {
-	a, err := n.Read(ctx, Query{Kind: QuerySupervisor, Supervisor: k.Supervisor})
+	a, err := n.read(ctx, backend.Query{Kind: backend.QuerySupervisor, Supervisor: k.Supervisor})
 	if err == nil && a.Supervisor.Status == sup.StatusStopping {
 		return !isCalledFrom(ctx, k.Supervisor) && time.Now().Before(stopDeadline)
 	}
-	a, err = n.Read(ctx, Query{Kind: QueryPlace, Supervisor: k.Supervisor, Child: k.Child})
+	a, err = n.read(ctx, backend.Query{Kind: backend.QueryPlace, Supervisor: k.Supervisor, Child: k.Child})
 	return err == nil && a.Place.Status == sup.StatusRestarting
 }
 
@@ -300,7 +302,7 @@ func lacksSupervisor(err error) bool {
 // submitActivation retries while the child is stopping or its supervisor is starting.
 func (n *Node) submitActivation(ctx context.Context, cmd *fsm.Activate, key string) (index uint64, err error) {
 	err = request.RetryBusy(ctx, func() error {
-		outcome, err := n.Do(ctx, fsm.Command{Activate: cmd}, key)
+		outcome, err := n.do(ctx, fsm.Command{Activate: cmd}, key)
 		index = outcome.Index
 		return err
 	})

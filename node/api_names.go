@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -14,19 +15,19 @@ func (n *Node) PutName(ctx context.Context, name string, child sup.Ref) error {
 	if k.Supervisor == "" || k.Child == "" {
 		return sup.InvalidSpec([]sup.FieldError{{Location: "child", Message: "both the supervisor and the child are required"}})
 	}
-	_, err := n.Do(ctx, fsm.Command{SetName: &fsm.SetName{Name: name, Key: k}}, idempotencyKey(ctx))
+	_, err := n.do(ctx, fsm.Command{SetName: &fsm.SetName{Name: name, Key: k}}, idempotencyKey(ctx))
 	return err
 }
 
 // DeleteName unregisters a global name.
 func (n *Node) DeleteName(ctx context.Context, name string) error {
-	_, err := n.Do(ctx, fsm.Command{SetName: &fsm.SetName{Name: name}}, idempotencyKey(ctx))
+	_, err := n.do(ctx, fsm.Command{SetName: &fsm.SetName{Name: name}}, idempotencyKey(ctx))
 	return err
 }
 
 // Named returns a reference to the child with a global name, or a *supervisor.NameNotFoundError.
 func (n *Node) Named(ctx context.Context, name string) (sup.Ref, error) {
-	a, err := n.Read(ctx, Query{Kind: QueryNames, Name: name})
+	a, err := n.read(ctx, backend.Query{Kind: backend.QueryNames, Name: name})
 	if err != nil {
 		return sup.Ref{}, err
 	}
@@ -35,9 +36,9 @@ func (n *Node) Named(ctx context.Context, name string) (sup.Ref, error) {
 
 // Names returns all global names, sorted.
 func (n *Node) Names(ctx context.Context) (all []sup.NameInfo, err error) {
-	q := Query{Kind: QueryNames}
+	q := backend.Query{Kind: backend.QueryNames}
 	for {
-		a, err := n.Read(ctx, q)
+		a, err := n.read(ctx, q)
 		if err != nil {
 			return nil, err
 		}

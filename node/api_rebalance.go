@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -19,9 +20,9 @@ func (n *Node) Rebalance(ctx context.Context, o sup.RebalanceOptions) ([]sup.Mov
 		})
 	}
 	if o.DryRun {
-		plan, err := n.Read(ctx, Query{Kind: QueryRebalance, Limit: limit})
+		plan, err := n.read(ctx, backend.Query{Kind: backend.QueryRebalance, Limit: limit})
 		return plan.Moves, err
 	}
-	done, err := n.Do(ctx, fsm.Command{Rebalance: &fsm.Rebalance{Max: limit}}, idempotencyKey(ctx))
+	done, err := n.do(ctx, fsm.Command{Rebalance: &fsm.Rebalance{Max: limit}}, idempotencyKey(ctx))
 	return done.Moves, err
 }

@@ -3,14 +3,12 @@ package node
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/actors/argcheck"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/api/reqctx"
 	"github.com/supnode/supnode/internal/manifest/warning"
 	sup "github.com/supnode/supnode/supervisor"
@@ -19,11 +17,11 @@ import (
 // StartSupervisor implements supervisor.Cluster; this node becomes the supervisor's home. A spec without a name gets one.
 func (n *Node) StartSupervisor(ctx context.Context, s sup.Spec) (sup.Name, error) {
 	if s.Name == "" {
-		s.Name = MadeName(idempotencyKey(ctx))
+		s.Name = backend.MadeName(idempotencyKey(ctx))
 	}
 	n.warn(ctx, s)
 	start := &fsm.StartSupervisor{Spec: s, Home: n.cfg.Name, KeepData: reqctx.KeepData(ctx)}
-	_, err := n.Do(ctx, fsm.Command{StartSupervisor: start}, idempotencyKey(ctx))
+	_, err := n.do(ctx, fsm.Command{StartSupervisor: start}, idempotencyKey(ctx))
 	return s.Name, err
 }
 
@@ -52,21 +50,11 @@ func (n *Node) logWarnings(s sup.Spec, more []warning.Warning) {
 	}
 }
 
-// MadeName generates the name of an unnamed supervisor. The same non-empty idempotency key yields
-// the same name.
-func MadeName(key string) sup.Name {
-	if key == "" {
-		key = rand.Text()
-	}
-	sum := sha256.Sum256([]byte(key))
-	return sup.Name("supervisor-" + hex.EncodeToString(sum[:6]))
-}
-
 // ApplyManifest implements supervisor.Cluster. It updates a supervisor to match s and returns the
 // changes. A missing or stopped supervisor is created with this node as its home.
 func (n *Node) ApplyManifest(ctx context.Context, s sup.Spec) ([]sup.Change, error) {
 	n.warn(ctx, s)
-	o, err := n.Do(ctx, fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: s, Home: n.cfg.Name}}, idempotencyKey(ctx))
+	o, err := n.do(ctx, fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: s, Home: n.cfg.Name}}, idempotencyKey(ctx))
 	return o.Changes, err
 }
 
@@ -74,14 +62,14 @@ func (n *Node) ApplyManifest(ctx context.Context, s sup.Spec) ([]sup.Change, err
 // sub-supervisor.
 func (n *Node) StopSupervisor(ctx context.Context, s sup.Name, reason string) error {
 	reason = cmp.Or(reason, sup.ReasonShutdown)
-	stop := &fsm.StopSupervisor{Name: s, Reason: reason, Now: atOnce(ctx), KeepData: reqctx.KeepData(ctx)}
-	_, err := n.Do(ctx, fsm.Command{StopSupervisor: stop}, idempotencyKey(ctx))
+	stop := &fsm.StopSupervisor{Name: s, Reason: reason, Now: reqctx.AtOnce(ctx), KeepData: reqctx.KeepData(ctx)}
+	_, err := n.do(ctx, fsm.Command{StopSupervisor: stop}, idempotencyKey(ctx))
 	return err
 }
 
 // StartChild implements supervisor.Cluster.
 func (n *Node) StartChild(ctx context.Context, s sup.Name, c sup.ChildSpec) (sup.ChildID, error) {
-	o, err := n.Do(ctx, fsm.Command{StartChild: &fsm.StartChild{Supervisor: s, Spec: &c}}, idempotencyKey(ctx))
+	o, err := n.do(ctx, fsm.Command{StartChild: &fsm.StartChild{Supervisor: s, Spec: &c}}, idempotencyKey(ctx))
 	return o.Child, err
 }
 
@@ -91,31 +79,31 @@ func (n *Node) StartChildArgs(ctx context.Context, s sup.Name, args []json.RawMe
 	for _, a := range args {
 		cmd.Args = append(cmd.Args, a)
 	}
-	o, err := n.Do(ctx, fsm.Command{StartChild: cmd}, idempotencyKey(ctx))
+	o, err := n.do(ctx, fsm.Command{StartChild: cmd}, idempotencyKey(ctx))
 	return o.Child, err
 }
 
 // TerminateChild implements supervisor.Cluster.
 func (n *Node) TerminateChild(ctx context.Context, k sup.Key) error {
-	_, err := n.Do(ctx, fsm.Command{TerminateChild: &fsm.TerminateChild{Key: k, Now: atOnce(ctx)}}, idempotencyKey(ctx))
+	_, err := n.do(ctx, fsm.Command{TerminateChild: &fsm.TerminateChild{Key: k, Now: reqctx.AtOnce(ctx)}}, idempotencyKey(ctx))
 	return err
 }
 
 // RestartChild implements supervisor.Cluster.
 func (n *Node) RestartChild(ctx context.Context, k sup.Key) error {
-	_, err := n.Do(ctx, fsm.Command{RestartChild: &fsm.RestartChild{Key: k, Now: atOnce(ctx)}}, idempotencyKey(ctx))
+	_, err := n.do(ctx, fsm.Command{RestartChild: &fsm.RestartChild{Key: k, Now: reqctx.AtOnce(ctx)}}, idempotencyKey(ctx))
 	return err
 }
 
 // StopChild stops a child and keeps its record until it is restarted manually.
 func (n *Node) StopChild(ctx context.Context, k sup.Key) error {
-	_, err := n.Do(ctx, fsm.Command{StopChild: &fsm.StopChild{Key: k, Now: atOnce(ctx)}}, idempotencyKey(ctx))
+	_, err := n.do(ctx, fsm.Command{StopChild: &fsm.StopChild{Key: k, Now: reqctx.AtOnce(ctx)}}, idempotencyKey(ctx))
 	return err
 }
 
 // Supervisor implements supervisor.Cluster.
 func (n *Node) Supervisor(ctx context.Context, s sup.Name) (sup.Info, error) {
-	a, err := n.Read(ctx, Query{Kind: QuerySupervisor, Supervisor: s})
+	a, err := n.read(ctx, backend.Query{Kind: backend.QuerySupervisor, Supervisor: s})
 	if err != nil {
 		return sup.Info{}, err
 	}
@@ -130,9 +118,9 @@ func (n *Node) Children(ctx context.Context, s sup.Name) (all []sup.ChildInfo, e
 // ChildrenWithStatus lists the children that have a status, or all of them if status is empty.
 // StatusEnded selects the most recently removed children.
 func (n *Node) ChildrenWithStatus(ctx context.Context, s sup.Name, status sup.Status) (all []sup.ChildInfo, err error) {
-	q := Query{Kind: QueryChildren, Supervisor: s, Status: status}
+	q := backend.Query{Kind: backend.QueryChildren, Supervisor: s, Status: status}
 	for {
-		a, err := n.Read(ctx, q)
+		a, err := n.read(ctx, q)
 		if err != nil {
 			return nil, err
 		}
@@ -145,7 +133,7 @@ func (n *Node) ChildrenWithStatus(ctx context.Context, s sup.Name, status sup.St
 
 // Child implements supervisor.Cluster.
 func (n *Node) Child(ctx context.Context, k sup.Key) (sup.ChildInfo, error) {
-	a, err := n.Read(ctx, Query{Kind: QueryChild, Supervisor: k.Supervisor, Child: k.Child})
+	a, err := n.read(ctx, backend.Query{Kind: backend.QueryChild, Supervisor: k.Supervisor, Child: k.Child})
 	if err != nil {
 		return sup.ChildInfo{}, err
 	}
@@ -154,7 +142,7 @@ func (n *Node) Child(ctx context.Context, k sup.Key) (sup.ChildInfo, error) {
 
 // CountChildren implements supervisor.Cluster.
 func (n *Node) CountChildren(ctx context.Context, s sup.Name) (sup.Counts, error) {
-	a, err := n.Read(ctx, Query{Kind: QueryCount, Supervisor: s})
+	a, err := n.read(ctx, backend.Query{Kind: backend.QueryCount, Supervisor: s})
 	if err != nil {
 		return sup.Counts{}, err
 	}
@@ -163,7 +151,7 @@ func (n *Node) CountChildren(ctx context.Context, s sup.Name) (sup.Counts, error
 
 // Nodes returns the cluster's nodes, sorted by name.
 func (n *Node) Nodes(ctx context.Context) ([]sup.NodeInfo, error) {
-	a, err := n.Read(ctx, Query{Kind: QueryNodes})
+	a, err := n.read(ctx, backend.Query{Kind: backend.QueryNodes})
 	return a.Nodes, err
 }
 

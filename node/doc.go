@@ -32,8 +32,6 @@
 // Every node accepts every request. It validates the request, forwards it to the leader and retries
 // across leader changes under an idempotency key, so the request takes effect once.
 //
-// The packages below this one are implementation details.
-//
 // # Layers
 //
 // This section is for readers of the source. The prefix of a file's name gives its layer. From the
@@ -42,7 +40,7 @@
 //	config, types      options and plain types
 //	node               the structs Node and server
 //	local_             what a node knows without asking the leader; authorization
-//	query              computing an Answer from the replicated state
+//	query              computing the answer to a query from the replicated state
 //	server_            what only a server does: admitting, proposing and answering requests
 //	request_           sending a command or a query to the leader
 //	api_, platform_    the exported methods for supervision, and those for deploying apps
@@ -50,5 +48,6 @@
 //	start, recover     wiring, startup and shutdown; offline recovery
 //
 // A file uses only its own and lower layers, which test/architecture checks. The decisions of
-// supervision are made elsewhere, by the state machines in packages fsm, node/internal/leader and node/internal/agent.
+// supervision are made elsewhere, by the state machines in packages fsm, node/internal/leader and
+// node/internal/agent. The HTTP API and the CLI reach further methods through internal/api/backend.
 package node

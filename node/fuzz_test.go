@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/node/internal/consensus/election"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/rpc"
@@ -18,9 +19,9 @@ func FuzzTheBodiesOfCalls(f *testing.F) {
 		request.Envelope{Command: fsm.Command{Request: &fsm.Request{Key: "k"}, ApplyManifest: &fsm.ApplyManifest{Spec: spec}}, Committed: true},
 		request.Envelope{Command: fsm.Command{Request: &fsm.Request{Key: "k"}, StartChild: &fsm.StartChild{Supervisor: "pool"}}},
 		request.Envelope{Command: fsm.Command{Request: &fsm.Request{Key: "k"}, StartSupervisor: &fsm.StartSupervisor{}}},
-		Query{Kind: QueryChildren, Supervisor: "pool", Limit: -1, After: "\x00"},
-		Query{Kind: QueryChanges},
-		Query{Kind: QueryChanges, Manifest: &spec},
+		backend.Query{Kind: backend.QueryChildren, Supervisor: "pool", Limit: -1, After: "\x00"},
+		backend.Query{Kind: backend.QueryChanges},
+		backend.Query{Kind: backend.QueryChanges, Manifest: &spec},
 	} {
 		b, err := rpc.Encode(v)
 		if err != nil {
@@ -40,7 +41,7 @@ func FuzzTheBodiesOfCalls(f *testing.F) {
 				}
 			}
 		}
-		var q Query
+		var q backend.Query
 		if rpc.Decode(body, &q) == nil {
 			_, _ = n.query(state, q, "n1")
 		}

@@ -6,13 +6,14 @@ import (
 	"strings"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/node/internal/platform/images"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 // logDrift logs how a supervisor differs from the config file.
 func (n *Node) logDrift(ctx context.Context, m sup.Spec) {
-	a, err := n.Read(ctx, Query{Kind: QueryChanges, Manifest: &m})
+	a, err := n.read(ctx, backend.Query{Kind: backend.QueryChanges, Manifest: &m})
 	if err == nil && len(a.Changes) > 0 {
 		n.log.Warn("supervisor differs from the config file and was not changed",
 			"supervisor", m.Name, "changes", summarizeChanges(a.Changes), "fix", n.driftFix())

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/supnode/supnode/internal/datadir/identity"
+	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
@@ -32,7 +32,7 @@ func olderDataDir(t *testing.T) string {
 		t.Skip("needs tar")
 	}
 	expect.NoError(t, exec.Command("tar", "-xzf", "../test/upgrade/testdata/data_dir.v3.tar.gz", "-C", dir).Run())
-	_, err := identity.Adopt(dir)
+	err := node.Adopt(dir)
 	expect.NoError(t, err)
 	return dir
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/node/internal/exec"
 	"github.com/supnode/supnode/node/internal/guardian"
 	sup "github.com/supnode/supnode/supervisor"
@@ -23,7 +24,7 @@ func (c *randomCluster) writeLogs(h *host, keys ...sup.Key) {
 func TestServerThatRestartsWithoutQuorumFindsLogsAtOnce(t *testing.T) {
 	runScenario(t, func(c *randomCluster, _, follower, agent *host) {
 		expectList := func(want string) {
-			if keys, err := follower.running().ListLogs(c.ctx, "shop"); err != nil || fmt.Sprint(keys) != want {
+			if keys, err := follower.running().backend().ListLogs(c.ctx, "shop"); err != nil || fmt.Sprint(keys) != want {
 				c.fail("the logs are %v, want %s: %v", keys, want, err)
 			}
 		}
@@ -37,7 +38,7 @@ func TestServerThatRestartsWithoutQuorumFindsLogsAtOnce(t *testing.T) {
 		time.Sleep(10 * c.ttl)
 		n, began := follower.running(), time.Now()
 		expectList("[shop/web]")
-		log, err := n.Logs(c.ctx, LogQuery{Supervisor: "shop", Child: "web", Lines: 1})
+		log, err := n.backend().Logs(c.ctx, backend.LogQuery{Supervisor: "shop", Child: "web", Lines: 1})
 		if err != nil {
 			c.fail("%v", err)
 			return
@@ -59,9 +60,9 @@ func TestServerThatRestartsWithoutQuorumFindsLogsAtOnce(t *testing.T) {
 // nodeListingLog looks up the nodes, as a reader does at the end of a short log.
 type nodeListingLog struct{ *Node }
 
-func (l nodeListingLog) Next(ctx context.Context) (LogPiece, error) {
-	_, err := l.Read(ctx, Query{Kind: QueryNodes})
-	return LogPiece{}, err
+func (l nodeListingLog) Next(ctx context.Context) (backend.LogPiece, error) {
+	_, err := l.read(ctx, backend.Query{Kind: backend.QueryNodes})
+	return backend.LogPiece{}, err
 }
 
 func TestLogReaderDoesNotWaitForALeader(t *testing.T) {
@@ -70,7 +71,7 @@ func TestLogReaderDoesNotWaitForALeader(t *testing.T) {
 		c.isolate(follower)
 		time.Sleep(10 * c.ttl)
 		n := follower.running()
-		opened, err := n.Logs(c.ctx, LogQuery{Supervisor: "shop", Child: "web"})
+		opened, err := n.backend().Logs(c.ctx, backend.LogQuery{Supervisor: "shop", Child: "web"})
 		log, ok := opened.(outageLog)
 		if !ok {
 			c.fail("got a %T: %v", opened, err)

@@ -17,29 +17,29 @@ import (
 // PutBundle stores a tar archive, which may be compressed with zstd or gzip, as a bundle. It
 // returns once a majority of the servers has it. Unless want is empty, the bundle must have that
 // digest.
-func (n *Node) PutBundle(ctx context.Context, archive io.Reader, want sup.Digest) (sup.BundleInfo, error) {
+func (n adapter) PutBundle(ctx context.Context, archive io.Reader, want sup.Digest) (sup.BundleInfo, error) {
 	return n.bundles.Upload(ctx, archive, want)
 }
 
 // RenewBundle has the effect of uploading a bundle again. It fails with not_retained if the cluster
 // does not list the bundle.
-func (n *Node) RenewBundle(ctx context.Context, d sup.Digest) (sup.BundleInfo, error) {
+func (n adapter) RenewBundle(ctx context.Context, d sup.Digest) (sup.BundleInfo, error) {
 	return n.bundles.Renew(ctx, d)
 }
 
 // DeleteBundle deletes a bundle that no supervisor uses. It returns the nodes that have not confirmed
 // the deletion of its files; they delete them within an hour of running.
-func (n *Node) DeleteBundle(ctx context.Context, d sup.Digest) (remaining []sup.NodeName, err error) {
+func (n adapter) DeleteBundle(ctx context.Context, d sup.Digest) (remaining []sup.NodeName, err error) {
 	return n.bundles.Delete(ctx, d)
 }
 
 // OpenBundle opens the archive of a bundle, fetching it from another node if necessary.
-func (n *Node) OpenBundle(ctx context.Context, d sup.Digest) (*os.File, error) {
+func (n adapter) OpenBundle(ctx context.Context, d sup.Digest) (*os.File, error) {
 	return n.bundles.Open(ctx, d)
 }
 
 // Bundles lists the cluster's bundles, newest first.
-func (n *Node) Bundles(ctx context.Context) ([]sup.BundleInfo, error) {
+func (n adapter) Bundles(ctx context.Context) ([]sup.BundleInfo, error) {
 	return n.bundles.Describe(ctx)
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/node/internal/consensus/view"
 	"github.com/supnode/supnode/node/internal/lifetime"
 	"github.com/supnode/supnode/node/internal/peers"
@@ -78,7 +79,7 @@ func TestEventPollPausesOnlyInALargeClusterAfterCatchingUp(t *testing.T) {
 		virtualtime.Test(t, func(t *testing.T) {
 			n, began := leaderlessAgent(t, c.stagger), time.Now()
 			n.newestPolled.Store(c.behind)
-			_, err := n.pollEvents(t.Context(), Query{Kind: QueryEvents, Stale: true})
+			_, err := n.pollEvents(t.Context(), backend.Query{Kind: backend.QueryEvents, Stale: true})
 			if took := time.Since(began); !hasCode(err, sup.CodeNoLeader) || took < c.pause || took > 2*c.pause {
 				t.Errorf("%+v: got %v after %s", c, err, took)
 			}

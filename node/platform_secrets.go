@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -19,10 +20,10 @@ func (n *Node) RevertSecret(ctx context.Context, name string) (sup.SecretInfo, e
 }
 
 func (n *Node) changeSecret(ctx context.Context, name string, cmd fsm.Command) (sup.SecretInfo, error) {
-	if _, err := n.Do(ctx, cmd, idempotencyKey(ctx)); err != nil {
+	if _, err := n.do(ctx, cmd, idempotencyKey(ctx)); err != nil {
 		return sup.SecretInfo{}, err
 	}
-	a, err := n.Read(ctx, SecretsQuery(name))
+	a, err := n.read(ctx, backend.SecretsQuery(name))
 	if err != nil { // the change has succeeded
 		return sup.SecretInfo{Name: name}, nil
 	}
@@ -31,14 +32,14 @@ func (n *Node) changeSecret(ctx context.Context, name string, cmd fsm.Command) (
 
 // DeleteSecret deletes a secret. If a supervisor names it, the error is a *supervisor.ConflictError.
 func (n *Node) DeleteSecret(ctx context.Context, name string) error {
-	_, err := n.Do(ctx, fsm.Command{DeleteSecret: &fsm.DeleteSecret{Name: name}}, idempotencyKey(ctx))
+	_, err := n.do(ctx, fsm.Command{DeleteSecret: &fsm.DeleteSecret{Name: name}}, idempotencyKey(ctx))
 	return err
 }
 
 // Secrets describes all secrets, sorted by name.
 func (n *Node) Secrets(ctx context.Context) (all []sup.SecretInfo, err error) {
-	for q := SecretsQuery(""); ; {
-		a, err := n.Read(ctx, q)
+	for q := backend.SecretsQuery(""); ; {
+		a, err := n.read(ctx, q)
 		if err != nil {
 			return nil, err
 		}

@@ -5,6 +5,7 @@ import (
 	"io"
 	"path/filepath"
 
+	"github.com/supnode/supnode/internal/api/reqctx"
 	"github.com/supnode/supnode/node/internal/platform/backup"
 	"github.com/supnode/supnode/node/internal/platform/volumes"
 	sup "github.com/supnode/supnode/supervisor"
@@ -50,7 +51,7 @@ func (n *Node) MoveVolume(ctx context.Context, volume sup.Key, to sup.NodeName) 
 // (docs/guides/backups.md). env holds RESTIC_PASSWORD and the variables of the storage. initialized is set if
 // the repository did not exist. One with the backups of another cluster is refused unless takeOver is set.
 func (n *Node) SetUpBackups(ctx context.Context, repository string, env map[string]string, takeOver bool) (initialized bool, err error) {
-	by, _ := ctx.Value(askerKey{}).(string)
+	by := reqctx.Requester(ctx)
 	return n.backups.SetUp(ctx, repository, env, takeOver, by)
 }
 
@@ -74,7 +75,7 @@ func (n *Node) BackupHistory(ctx context.Context, name string) ([]sup.Backup, er
 // RestoreVolumes downloads backups, stops the children that have their volumes, and starts them on the new
 // copies. The restore continues if ctx ends; CancelBackups ends it.
 func (n *Node) RestoreVolumes(ctx context.Context, q sup.RestoreRequest) (sup.RestorePlan, error) {
-	by, _ := ctx.Value(askerKey{}).(string)
+	by := reqctx.Requester(ctx)
 	return n.backups.Restore(ctx, q, by)
 }
 

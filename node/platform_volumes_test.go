@@ -14,7 +14,7 @@ func TestNodeWithoutTokensGuardsItsVolumesAndConsoles(t *testing.T) {
 	t.Parallel()
 	addrs := machine.Addrs(2)
 	server := startAlone(t.Context(), t, addrs[0])
-	server.Guard(func(token string, needs sup.Role) *sup.Problem {
+	server.backend().Guard(func(token string, needs sup.Role) *sup.Problem {
 		if !sup.Role(token).Includes(needs) {
 			return &sup.Problem{Code: sup.CodeForbidden}
 		}

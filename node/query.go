@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/format"
 	"github.com/supnode/supnode/internal/format/feature"
 	"github.com/supnode/supnode/internal/manifest/warning"
@@ -20,12 +21,12 @@ import (
 // maxStaying bounds the children that the answer for a draining node lists as staying.
 const maxStaying = 100
 
-func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer, err error) {
+func (s *server) query(state *fsm.State, q backend.Query, leader sup.NodeName) (a backend.Answer, err error) {
 	limit := q.Limit
-	if limit <= 0 || limit > MaxPage {
-		limit = MaxPage
+	if limit <= 0 || limit > backend.MaxPage {
+		limit = backend.MaxPage
 	}
-	if q.Kind == QueryChild && q.Name != "" {
+	if q.Kind == backend.QueryChild && q.Name != "" {
 		k, ok := state.NameOf(q.Name)
 		if !ok {
 			return a, nameNotFound(q.Name)
@@ -33,32 +34,32 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 		q.Supervisor, q.Child = k.Supervisor, k.Child
 	}
 	switch q.Kind {
-	case QuerySupervisors:
+	case backend.QuerySupervisors:
 		a.Supervisors, a.Next, err = supervisorsPage(state, q.After)
 		for i, info := range a.Supervisors {
 			a.Supervisors[i] = s.node.uptime(info)
 		}
 		return a, err
-	case QueryPlace:
+	case backend.QueryPlace:
 		p, err := locator.Lookup(state, sup.Key{Supervisor: q.Supervisor, Child: q.Child})
-		a.Place = (*Place)(&p)
+		a.Place = (*backend.Place)(&p)
 		return a, err
-	case QueryCheckpoint:
+	case backend.QueryCheckpoint:
 		kept, p := state.Checkpoint(sup.Key{Supervisor: q.Supervisor, Child: q.Child})
 		if kept != nil && kept.NoState {
 			kept = nil
 		}
-		return Answer{Checkpoint: kept}, orNil(p)
-	case QuerySecrets:
+		return backend.Answer{Checkpoint: kept}, orNil(p)
+	case backend.QuerySecrets:
 		return s.querySecrets(state, q, limit)
-	case queryAlarms:
+	case backend.QueryAlarms:
 		return readAlarms(state, q)
-	case QuerySchedules:
+	case backend.QuerySchedules:
 		return s.querySchedules(state, q)
-	case QueryHistory, QueryManifest:
+	case backend.QueryHistory, backend.QueryManifest:
 		return queryHistory(state, q)
-	case QuerySupervisor, QueryChildren, QueryChild, QueryCount:
-		if q.Kind == QueryChildren && q.Supervisor == "" {
+	case backend.QuerySupervisor, backend.QueryChildren, backend.QueryChild, backend.QueryCount:
+		if q.Kind == backend.QueryChildren && q.Supervisor == "" {
 			break // children of all supervisors
 		}
 		info, ok := state.InfoWithoutHealth(q.Supervisor)
@@ -70,13 +71,13 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 		a.Supervisor = &info
 	}
 	switch q.Kind {
-	case QuerySupervisor:
+	case backend.QuerySupervisor:
 		info, _ := state.Info(q.Supervisor)
 		a.Supervisor = new(s.node.uptime(info))
 		if q.Request != nil {
 			a.Wait = new(state.RequestWait(q.Supervisor, *q.Request))
 		}
-	case QueryChildren:
+	case backend.QueryChildren:
 		match := func(c *sup.ChildInfo) bool {
 			return (q.Node == "" || c.Node == q.Node) && (q.Status == "" || c.Status == q.Status) &&
 				(q.ReplicaOf == "" || c.ReplicaOf == q.ReplicaOf) && (!q.HasPort || c.Port != 0)
@@ -96,24 +97,24 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 			a.Children, a.Next = replicasPage(state, q, limit, match)
 			break
 		}
-		a.Children, a.Next = childrenPage(state, q.Supervisor, q.After, limit, MaxPageBytes, match)
-	case QueryChild:
+		a.Children, a.Next = childrenPage(state, q.Supervisor, q.After, limit, backend.MaxPageBytes, match)
+	case backend.QueryChild:
 		c, ok := state.ChildInfo(sup.Key{Supervisor: q.Supervisor, Child: q.Child})
 		if !ok {
 			return a, &sup.Problem{Code: sup.CodeChildNotFound, Supervisor: q.Supervisor, Child: q.Child,
 				Detail: fmt.Sprintf("supervisor %q has no child %q%s", q.Supervisor, q.Child, describeExit(state, q))}
 		}
 		a.Child, a.LastNode = &c, state.Child(sup.Key{Supervisor: q.Supervisor, Child: q.Child}).LastNode
-	case QueryCount:
+	case backend.QueryCount:
 		c := state.Counts(q.Supervisor)
 		a.Count = &c
-	case QueryNodes:
+	case backend.QueryNodes:
 		a.Nodes = []sup.NodeInfo{}
 		reserved := state.Reserved()
 		for m := range state.Nodes() {
 			a.Nodes = append(a.Nodes, s.nodeInfo(state, m, leader, reserved[m.Name]))
 		}
-	case QueryNode:
+	case backend.QueryNode:
 		m := state.Node(q.Node)
 		if m == nil {
 			return a, &sup.Problem{Code: sup.CodeNodeNotFound, Node: q.Node, Detail: fmt.Sprintf("node %q not found", q.Node)}
@@ -122,7 +123,7 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 		info.Staying, info.Volumes = state.Staying(m.Name, maxStaying), state.VolumesOn(m.Name)
 		info.Wait = state.DrainWait(m.Name, info.Staying)
 		a.Node = &info
-	case QueryChanges:
+	case backend.QueryChanges:
 		if q.Manifest == nil {
 			return a, fmt.Errorf("query %q has no manifest", q.Kind)
 		}
@@ -132,23 +133,23 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 			return a, p
 		}
 		a.Changes = changes
-		a.addWarnings(slices.Concat(
+		a.AddWarnings(slices.Concat(
 			warning.List(warning.Drift, state.Apart(q.Manifest.Name, changes)...),
 			warning.List(warning.SharedVolume, admission.OneOffWarnings(state, q.Manifest, changes)...),
 			warning.List(warning.Placement, state.PlacementWarnings(q.Manifest)...),
 			warning.List(warning.DataLoss, state.CheckpointWarnings(q.Manifest)...)))
 		state.AddValues(q.Manifest, changes)
 		a.ETag = state.ETag(q.Manifest.Name)
-	case QueryRebalance:
+	case backend.QueryRebalance:
 		a.Moves = state.PlanRebalance(min(limit, fsm.MaxMoves))
-	case QueryCluster:
+	case backend.QueryCluster:
 		a.Cluster = clusterInfo(state, q.Set)
-	case QueryServers:
+	case backend.QueryServers:
 		a.Servers = s.members.Servers()
-	case QueryNames:
+	case backend.QueryNames:
 		a.Names, a.Next, err = namesOf(state, q, limit)
 		return a, err
-	case QueryEvents:
+	case backend.QueryEvents:
 		events, oldest, newest := eventsPage(state, q.Since, limit)
 		if oldest > 0 && q.Since > 0 && q.Since < oldest-1 {
 			return a, &sup.Problem{Code: sup.CodeEventsCompacted, Bound: int64(oldest),
@@ -162,7 +163,7 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 }
 
 // describeExit describes how a removed child exited. It omits output, because viewers see the text.
-func describeExit(s *fsm.State, q Query) string {
+func describeExit(s *fsm.State, q backend.Query) string {
 	for _, c := range s.Ended(q.Supervisor) {
 		if c.ID != q.Child {
 			continue
@@ -252,16 +253,16 @@ func clusterInfo(s *fsm.State, change *fsm.Set) *sup.ClusterInfo {
 	return c
 }
 
-func queryHistory(state *fsm.State, q Query) (Answer, error) {
+func queryHistory(state *fsm.State, q backend.Query) (backend.Answer, error) {
 	switch {
 	case q.Revision == nil:
-		return Answer{}, sup.InvalidSpec([]sup.FieldError{{Location: "revision", Message: "is required"}})
-	case q.Kind == QueryHistory:
+		return backend.Answer{}, sup.InvalidSpec([]sup.FieldError{{Location: "revision", Message: "is required"}})
+	case q.Kind == backend.QueryHistory:
 		list, p := state.History(q.Supervisor)
-		return Answer{Revisions: list}, orNil(p)
+		return backend.Answer{Revisions: list}, orNil(p)
 	}
 	m, p := state.Export(q.Supervisor, *q.Revision)
-	return Answer{Manifest: new(m.Clone()), ETag: state.ETag(q.Supervisor)}, orNil(p)
+	return backend.Answer{Manifest: new(m.Clone()), ETag: state.ETag(q.Supervisor)}, orNil(p)
 }
 
 func nameNotFound(name string) *sup.Problem {
@@ -269,7 +270,7 @@ func nameNotFound(name string) *sup.Problem {
 }
 
 // namesOf answers a QueryNames.
-func namesOf(s *fsm.State, q Query, limit int) (list []sup.NameInfo, next string, err error) {
+func namesOf(s *fsm.State, q backend.Query, limit int) (list []sup.NameInfo, next string, err error) {
 	var named []fsm.Named
 	more := false
 	if q.Name == "" {
@@ -296,7 +297,7 @@ func namesOf(s *fsm.State, q Query, limit int) (list []sup.NameInfo, next string
 // maxSecretsPage bounds a page of secrets, each of which can list many users.
 const maxSecretsPage = 200
 
-func (s *server) querySecrets(state *fsm.State, q Query, limit int) (a Answer, err error) {
+func (s *server) querySecrets(state *fsm.State, q backend.Query, limit int) (a backend.Answer, err error) {
 	if q.Secret != nil && *q.Secret != "" {
 		info, p := state.SecretInfo(*q.Secret)
 		if p != nil {

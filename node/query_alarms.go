@@ -10,6 +10,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/actors/alarm"
+	"github.com/supnode/supnode/internal/api/backend"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -17,7 +18,7 @@ import (
 const messageCursor = "m"
 
 // readAlarms lists the contents of checkpoints and then the queued messages, whose senders may be gone.
-func readAlarms(state *fsm.State, q Query) (a Answer, err error) {
+func readAlarms(state *fsm.State, q backend.Query) (a backend.Answer, err error) {
 	k := *cmp.Or(q.Alarms, &sup.Key{})
 	var last uint64
 	if cursor, ok := strings.CutPrefix(q.After, messageCursor); ok {
@@ -32,12 +33,12 @@ func readAlarms(state *fsm.State, q Query) (a Answer, err error) {
 		if m.Seq <= last || k.Child != "" && m.From != k {
 			continue
 		}
-		if size >= MaxPageBytes {
+		if size >= backend.MaxPageBytes {
 			a.Next = messageCursor + strconv.FormatUint(last, 10)
 			break
 		}
 		a.Alarms, last = append(a.Alarms, describeMessage(m, state.StatusOf(m))), m.Seq
-		size += len(m.Send.Data) + recordBytes
+		size += len(m.Send.Data) + backend.RecordBytes
 	}
 	if size > 0 && hasCode(err, sup.CodeChildNotFound, sup.CodeSupervisorNotFound, sup.CodeSupervisorStopped) {
 		return a, nil
@@ -54,7 +55,7 @@ func describeMessage(m *fsm.Message, status fsm.MessageStatus) sup.AlarmInfo {
 	}
 }
 
-func readStoredAlarms(state *fsm.State, k sup.Key, q Query) (a Answer, err error) {
+func readStoredAlarms(state *fsm.State, k sup.Key, q backend.Query) (a backend.Answer, err error) {
 	if k.Child != "" {
 		kept, p := state.Checkpoint(k)
 		if kept == nil {
@@ -73,16 +74,16 @@ func readStoredAlarms(state *fsm.State, k sup.Key, q Query) (a Answer, err error
 	}
 	size := 0
 	for c := range state.WithAlarms(k.Supervisor, last) {
-		if size >= MaxPageBytes {
+		if size >= backend.MaxPageBytes {
 			a.Next = strconv.FormatUint(last, 10)
 			break
 		}
 		more, err := describeAlarms(c.Key, c.Kept.Alarms)
 		if err != nil {
-			return Answer{}, err
+			return backend.Answer{}, err
 		}
 		a.Alarms, last = append(a.Alarms, more...), c.Order
-		size += len(c.Kept.Alarms.Data) + len(more)*recordBytes
+		size += len(c.Kept.Alarms.Data) + len(more)*backend.RecordBytes
 	}
 	return a, nil
 }

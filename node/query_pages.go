@@ -6,26 +6,9 @@ import (
 	"strings"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	sup "github.com/supnode/supnode/supervisor"
 )
-
-// recordBytes estimates the JSON size of a supervisor, child or event without its user-supplied
-// fields.
-const recordBytes = 512
-
-// Bytes estimates the JSON size of the lists in a.
-func (a Answer) Bytes() (size int) {
-	for _, c := range a.Children {
-		size += childBytes(c)
-	}
-	for _, i := range a.Supervisors {
-		size += supervisorBytes(i)
-	}
-	for _, e := range a.Events {
-		size += eventBytes(e)
-	}
-	return size + len(a.Alarms)*recordBytes
-}
 
 // childrenPage returns up to limit matching children after the cursor, in about room bytes. Reading
 // copies them, so it sizes each step to the remaining room.
@@ -37,7 +20,7 @@ func childrenPage(
 		var more []sup.ChildInfo
 		more, next = s.Children(of, next, min(step, limit-len(infos)), keep)
 		for _, c := range more {
-			size += childBytes(c)
+			size += backend.ChildBytes(c)
 		}
 		if infos = append(infos, more...); next == "" || len(infos) >= limit || size >= room {
 			return infos, next
@@ -47,18 +30,18 @@ func childrenPage(
 }
 
 // replicasPage is childrenPage for one replica set. Its cost does not depend on the set's siblings.
-func replicasPage(s *fsm.State, q Query, limit int, keep func(*sup.ChildInfo) bool) (infos []sup.ChildInfo, next string) {
+func replicasPage(s *fsm.State, q backend.Query, limit int, keep func(*sup.ChildInfo) bool) (infos []sup.ChildInfo, next string) {
 	last, _ := strconv.ParseUint(q.After, 10, 64) // validated by the caller
 	size := 0
 	for _, c := range s.Replicas(sup.Key{Supervisor: q.Supervisor, Child: q.ReplicaOf}) {
 		if c.Order <= last {
 			continue
 		}
-		if len(infos) >= limit || size >= MaxPageBytes {
+		if len(infos) >= limit || size >= backend.MaxPageBytes {
 			return infos, strconv.FormatUint(last, 10)
 		}
 		if info, _ := s.ChildInfo(c.Key); keep(&info) {
-			infos, size, last = append(infos, info), size+childBytes(info), c.Order
+			infos, size, last = append(infos, info), size+backend.ChildBytes(info), c.Order
 		}
 	}
 	return infos, ""
@@ -89,29 +72,18 @@ func allChildrenPage(
 		if at != of {
 			child = ""
 		}
-		if len(infos) >= limit || size >= MaxPageBytes {
+		if len(infos) >= limit || size >= backend.MaxPageBytes {
 			return infos, at, nil
 		}
-		more, rest := childrenPage(s, v.Name, child, limit-len(infos), MaxPageBytes-size, keep)
+		more, rest := childrenPage(s, v.Name, child, limit-len(infos), backend.MaxPageBytes-size, keep)
 		for _, c := range more {
-			size += childBytes(c)
+			size += backend.ChildBytes(c)
 		}
 		if infos = append(infos, more...); rest != "" {
 			return infos, at + "-" + rest, nil
 		}
 	}
 	return infos, "", nil
-}
-
-func childBytes(c sup.ChildInfo) int {
-	size := recordBytes + len(c.PendingReason)
-	for _, arg := range c.Args {
-		size += len(arg)
-	}
-	if c.LastExit != nil {
-		size += len(c.LastExit.Detail) + len(c.LastExit.Cause) + len(c.LastExit.Output)
-	}
-	return size
 }
 
 // eventsStep is the number of events read at a time.
@@ -124,10 +96,10 @@ func eventsPage(s *fsm.State, since uint64, limit int) (events []sup.Event, olde
 		var more []sup.Event
 		more, oldest, newest = s.Events(since, min(eventsStep, limit-len(events)))
 		for _, e := range more {
-			size += eventBytes(e)
+			size += backend.EventBytes(e)
 			since = e.ID
 		}
-		if events = append(events, more...); len(more) == 0 || len(events) >= limit || size >= MaxPageBytes {
+		if events = append(events, more...); len(more) == 0 || len(events) >= limit || size >= backend.MaxPageBytes {
 			return events, oldest, newest
 		}
 	}
@@ -150,32 +122,14 @@ func supervisorsPage(s *fsm.State, after string) (infos []sup.Info, next string,
 		if v.Created < from || v.Created == from && given <= skip {
 			continue
 		}
-		if size >= MaxPageBytes {
+		if size >= backend.MaxPageBytes {
 			return infos, next, nil
 		}
 		info, _ := s.Info(v.Name)
 		infos, next = append(infos, info), fmt.Sprintf("%d.%d", index, given)
-		size += supervisorBytes(info)
+		size += backend.SupervisorBytes(info)
 	}
 	return infos, "", nil
-}
-
-func supervisorBytes(i sup.Info) int {
-	size := recordBytes
-	if i.ChildTemplate != nil {
-		for _, arg := range i.ChildTemplate.Args {
-			size += len(arg)
-		}
-	}
-	return size
-}
-
-func eventBytes(e sup.Event) int {
-	size := recordBytes
-	for _, k := range e.AffectedChildren {
-		size += len(k.Supervisor) + len(k.Child) + len(`{"supervisor":"","child":""},`)
-	}
-	return size
 }
 
 func supervisorCursor(after string) (index, given uint64, err error) {

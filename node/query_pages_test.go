@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -38,17 +39,17 @@ func TestPagesAreBoundedInBytes(t *testing.T) {
 
 	n := &server{node: &Node{}}
 	for _, c := range []struct {
-		q    Query
+		q    backend.Query
 		want int
 	}{
-		{Query{Kind: QueryChildren, Supervisor: "pool"}, 20},
-		{Query{Kind: QueryChildren, Supervisor: "pool", ReplicaOf: "even"}, 10},
-		{Query{Kind: QueryChildren, Supervisor: "pool", ReplicaOf: "even", Limit: 1}, 10},
-		{Query{Kind: QueryChildren, Supervisor: "pool", ReplicaOf: "none"}, 0},
-		{Query{Kind: QueryChildren}, 40},
-		{Query{Kind: QueryChildren, Limit: 1}, 40},
-		{Query{Kind: QueryChildren, Limit: 20}, 40},
-		{Query{Kind: QuerySupervisors}, 22},
+		{backend.Query{Kind: backend.QueryChildren, Supervisor: "pool"}, 20},
+		{backend.Query{Kind: backend.QueryChildren, Supervisor: "pool", ReplicaOf: "even"}, 10},
+		{backend.Query{Kind: backend.QueryChildren, Supervisor: "pool", ReplicaOf: "even", Limit: 1}, 10},
+		{backend.Query{Kind: backend.QueryChildren, Supervisor: "pool", ReplicaOf: "none"}, 0},
+		{backend.Query{Kind: backend.QueryChildren}, 40},
+		{backend.Query{Kind: backend.QueryChildren, Limit: 1}, 40},
+		{backend.Query{Kind: backend.QueryChildren, Limit: 20}, 40},
+		{backend.Query{Kind: backend.QuerySupervisors}, 22},
 	} {
 		seen := map[string]bool{}
 		q, kind, want := c.q, c.q.Kind, c.want
@@ -70,7 +71,7 @@ func TestPagesAreBoundedInBytes(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if most := MaxPageBytes + len(large) + 32<<10; len(b) > most {
+			if most := backend.MaxPageBytes + len(large) + 32<<10; len(b) > most {
 				t.Errorf("%s: a page of %d bytes, more than %d", kind, len(b), most)
 			}
 			if q.After = a.Next; a.Next == "" {
@@ -81,7 +82,7 @@ func TestPagesAreBoundedInBytes(t *testing.T) {
 			t.Errorf("%s: %d of %d are listed", kind, len(seen), want)
 		}
 	}
-	for _, q := range []Query{{Kind: QuerySupervisors, After: "x"}, {Kind: QueryChildren, After: "x"}, {Kind: QueryChildren, After: "1.0-x"}} {
+	for _, q := range []backend.Query{{Kind: backend.QuerySupervisors, After: "x"}, {Kind: backend.QueryChildren, After: "x"}, {Kind: backend.QueryChildren, After: "1.0-x"}} {
 		if _, err := n.query(s, q, ""); err == nil {
 			t.Errorf("%s: %q was accepted as a cursor", q.Kind, q.After)
 		}

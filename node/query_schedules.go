@@ -6,13 +6,14 @@ import (
 	"strings"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 // schedulesPerPage keeps an answer below MaxPageBytes.
 const schedulesPerPage = 500
 
-func (s *server) querySchedules(state *fsm.State, q Query) (a Answer, err error) {
+func (s *server) querySchedules(state *fsm.State, q backend.Query) (a backend.Answer, err error) {
 	k := *cmp.Or(q.Schedules, &sup.Key{})
 	var page []*fsm.Child
 	switch {

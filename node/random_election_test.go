@@ -32,7 +32,7 @@ func (h *host) running() *Node { return h.process.Load().node.Load() }
 func (h *host) set(change fsm.Set) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	_, err := h.running().Do(ctx, fsm.Command{Set: &change}, "")
+	_, err := h.running().do(ctx, fsm.Command{Set: &change}, "")
 	return err
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/supnode/supnode/internal/api/backend"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/machine"
 )
@@ -33,7 +34,7 @@ func (c *randomCluster) must(what string, err error) {
 
 // readSource returns the server that answers a stale read of h.
 func (c *randomCluster) readSource(h *host) *host {
-	a, err := h.running().Read(c.ctx, Query{Kind: QueryNodes, Stale: true})
+	a, err := h.running().read(c.ctx, backend.Query{Kind: backend.QueryNodes, Stale: true})
 	c.must("a stale read", err)
 	for _, server := range c.hosts {
 		if server.name == a.By {
@@ -147,7 +148,7 @@ func TestStaleReadKeepsItsDeadlineWhileAnotherChecksFollowers(t *testing.T) {
 		ctx, cancel := context.WithTimeout(c.ctx, timeout)
 		defer cancel()
 		began := time.Now()
-		_, err := agent.running().Read(ctx, Query{Kind: QueryNodes, Stale: true})
+		_, err := agent.running().read(ctx, backend.Query{Kind: backend.QueryNodes, Stale: true})
 		if took := time.Since(began); took != timeout || !hasCode(err, sup.CodeNoLeader) {
 			c.fail("a read with a timeout of %s took %s (error %v)", timeout, took, err)
 		}
@@ -199,7 +200,7 @@ func TestFollowContinuesOnRemovedServer(t *testing.T) {
 		ctx, cancel := context.WithTimeout(c.ctx, 5*c.ttl)
 		defer cancel()
 		n := removed.running()
-		const patience = historyCheckTimeout / 4 // the next check of the history would also end the wait
+		const patience = backend.HistoryCheckTimeout / 4 // the next check of the history would also end the wait
 		c.tasks.Go(func() {
 			for n.server() != nil && ctx.Err() == nil {
 				time.Sleep(time.Millisecond)

@@ -96,7 +96,7 @@ func (w *whole) drainNode(ctx context.Context, p *process, h *host) error {
 
 func (w *whole) rebalance() {
 	w.command("rebalance", func(ctx context.Context, n *Node) error {
-		return failureOnly(n.Do(ctx, fsm.Command{Rebalance: &fsm.Rebalance{}}, ""))
+		return failureOnly(n.do(ctx, fsm.Command{Rebalance: &fsm.Rebalance{}}, ""))
 	})
 }
 

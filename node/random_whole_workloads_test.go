@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/poll"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -282,7 +283,7 @@ func (w *whole) subscribers() workload {
 	return workload{name: "subscribers", use: func(ctx context.Context, p *process) error {
 		n, count := p.node.Load(), 2
 		if w.chance(0.2) {
-			count = MaxWatchers + 10
+			count = backend.MaxWatchers + 10
 			w.note("%s", manySubscribers)
 		}
 		since, err := n.LastEvent(ctx)
@@ -315,13 +316,13 @@ func (w *whole) subscribers() workload {
 func (w *whole) staleReads() workload {
 	return workload{name: "stale reads", use: func(ctx context.Context, p *process) error {
 		n := p.node.Load()
-		current, err := n.Read(ctx, Query{Kind: QueryNodes})
+		current, err := n.read(ctx, backend.Query{Kind: backend.QueryNodes})
 		if err != nil {
 			return err
 		}
 		lags := awaitEffect(ctx, "a current answer", func() bool {
-			var stale Answer
-			stale, err = n.Read(ctx, Query{Kind: QueryNodes, Stale: true})
+			var stale backend.Answer
+			stale, err = n.read(ctx, backend.Query{Kind: backend.QueryNodes, Stale: true})
 			return err != nil || stale.Index >= current.Index
 		})
 		return errors.Join(err, lags)

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/internal/datadir/identity"
 	"github.com/supnode/supnode/internal/datadir/store"
@@ -29,37 +30,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// RecoveryOptions selects the source of a recovery. Set either Lost or From.
-type RecoveryOptions struct {
-	Dir  string         // data directory of a stopped server
-	Lost []sup.NodeName // all other servers, whose data is permanently lost
-	From string         // path of a backup
-	Node sup.NodeName   // node name, only if Dir is new
-
-	// Backup, if set, is read instead of the file From, which then only names it in errors.
-	Backup io.Reader
-	// AboveToken makes all future fencing tokens exceed this value.
-	AboveToken uint64
-	// Salvage rebuilds a state that violates an invariant from its specs and checkpoints, and upgrades it
-	// to the latest version. On a single server it needs neither Lost nor From.
-	Salvage bool
-	// Before, if set, is the index of a log entry that cannot be applied. That entry and all later ones
-	// are discarded. On a single server it needs no Lost. It cannot be combined with From.
-	Before uint64
-	// Warn, if set, is called from another goroutine while the replay of an entry stalls.
-	Warn func(message string)
-}
-
-// Recovery is a prepared recovery. Nothing changes until Commit is called.
-type Recovery struct {
-	Node        sup.NodeName
-	Term, Index uint64         // of the newest entry in the log or backup
-	Time        time.Time      // when the newest recovered entry was written
-	Lost        []sup.NodeName // servers that must never restart with their old data
-	Cluster     string         // the new cluster's UUID
-	Settled     time.Duration  // delay between the first start and the start of children
-	Losses      []string       // what Salvage could not keep, and the requests that Before discards
-	Tokens      []string       // the names of the stored tokens; nil if the state has no list of them
+// offlineRecovery implements backend.Recovery.
+type offlineRecovery struct {
+	backend.RecoveryPlan
 
 	disk    identity.Options
 	id      *identity.Identity // nil for a new directory until Commit
@@ -84,8 +57,8 @@ const (
 	nextSuffix = "-next"
 )
 
-// PrepareRecovery reads and validates the source of a recovery. The caller must close the result.
-func PrepareRecovery(ctx context.Context, o RecoveryOptions) (_ *Recovery, err error) {
+// prepareRecovery reads and validates the source of a recovery. The caller must close the result.
+func prepareRecovery(ctx context.Context, o backend.RecoveryOptions) (_ *offlineRecovery, err error) {
 	if o.Before != 0 && o.From != "" {
 		return nil, errors.New("--before applies to the log in the data_dir and cannot be combined with --from")
 	}
@@ -107,9 +80,9 @@ func PrepareRecovery(ctx context.Context, o RecoveryOptions) (_ *Recovery, err e
 	if err := finishSwap(filepath.Join(o.Dir, identity.RaftDir)); err != nil {
 		return nil, err
 	}
-	r := &Recovery{
-		Cluster: recovery.NewClusterID(), Settled: fsm.HeldFor, Node: o.Node,
-		disk: identity.Options{Dir: o.Dir, Name: o.Node, Wait: -1},
+	r := &offlineRecovery{
+		RecoveryPlan: backend.RecoveryPlan{Cluster: recovery.NewClusterID(), Settled: fsm.HeldFor, Node: o.Node},
+		disk:         identity.Options{Dir: o.Dir, Name: o.Node, Wait: -1},
 	}
 	r.fsm = fsm.Options{ShareSpecs: true}.NewFSM(hclog.NewNullLogger(), func(err error) { r.lost = err })
 	r.salvage, r.before = o.Salvage, o.Before
@@ -166,9 +139,11 @@ func PrepareRecovery(ctx context.Context, o RecoveryOptions) (_ *Recovery, err e
 	return r, nil
 }
 
+func (r *offlineRecovery) Plan() backend.RecoveryPlan { return r.RecoveryPlan }
+
 // noteTokens records the tokens that the recovery keeps. They replace the server's view at its next
 // start, because that belongs to the former cluster.
-func (r *Recovery) noteTokens(s *fsm.State) {
+func (r *offlineRecovery) noteTokens(s *fsm.State) {
 	if list := s.Tokens(); list != nil {
 		r.Tokens = []string{}
 		for _, t := range list.Tokens {
@@ -179,14 +154,14 @@ func (r *Recovery) noteTokens(s *fsm.State) {
 	}
 }
 
-func (r *Recovery) restore(snapshot io.ReadCloser) error {
+func (r *offlineRecovery) restore(snapshot io.ReadCloser) error {
 	if r.salvage {
 		return r.fsm.RestoreUnchecked(snapshot)
 	}
 	return r.fsm.Restore(snapshot)
 }
 
-func (r *Recovery) checkOrSalvage() (err error) {
+func (r *offlineRecovery) checkOrSalvage() (err error) {
 	if r.salvage {
 		losses, err := r.fsm.Salvage()
 		r.Losses = append(r.Losses, losses...)
@@ -216,7 +191,7 @@ var errNoServer = errors.New("was removed or never joined as a server")
 
 // readDisk replays the snapshot and the log, including uncommitted entries. It returns the servers
 // that the operator must declare lost.
-func (r *Recovery) readDisk(ctx context.Context, warn func(string)) ([]peers.Server, error) {
+func (r *offlineRecovery) readDisk(ctx context.Context, warn func(string)) ([]peers.Server, error) {
 	st, err := r.open(r.id.RaftDir())
 	if err != nil {
 		return nil, err
@@ -284,7 +259,7 @@ func mayRunKeepCommands(state *fsm.State, n sup.NodeName) bool {
 }
 
 // readBackup loads a backup and returns the other servers recorded in it.
-func (r *Recovery) readBackup(file string, content io.Reader) (others []peers.Server, err error) {
+func (r *offlineRecovery) readBackup(file string, content io.Reader) (others []peers.Server, err error) {
 	from := io.NopCloser(content)
 	if content == nil {
 		if from, err = os.Open(file); err != nil {
@@ -309,7 +284,7 @@ func (r *Recovery) readBackup(file string, content io.Reader) (others []peers.Se
 	return others, nil
 }
 
-func (r *Recovery) open(dir string) (*store.Store, error) {
+func (r *offlineRecovery) open(dir string) (*store.Store, error) {
 	return store.Open(store.Options{
 		Dir: dir, Fatal: func(err error) { r.lost = err }, Verify: fsm.Verify, VerifySnapshot: replica.VerifySnapshot,
 	})
@@ -317,7 +292,7 @@ func (r *Recovery) open(dir string) (*store.Store, error) {
 
 // Commit atomically makes the directory that of the only server of a new cluster. It returns the
 // new location of the previous Raft directory, if there was one.
-func (r *Recovery) Commit(now time.Time) (kept string, err error) {
+func (r *offlineRecovery) Commit(now time.Time) (kept string, err error) {
 	if r.id == nil {
 		if r.id, err = identity.Open(context.Background(), r.disk); err != nil { // which does not wait
 			return "", err
@@ -356,7 +331,7 @@ func (r *Recovery) Commit(now time.Time) (kept string, err error) {
 }
 
 // write creates a Raft directory that holds one snapshot.
-func (r *Recovery) write(dir string, now time.Time) error {
+func (r *offlineRecovery) write(dir string, now time.Time) error {
 	disk := uuid.NewString()
 	id := peers.ServerID(r.Node, disk)
 	var term uint64
@@ -382,7 +357,7 @@ func (r *Recovery) write(dir string, now time.Time) error {
 	return errors.Join(err, st.Close(), r.lost)
 }
 
-func (r *Recovery) snapshot(st *store.Store, index, term uint64, conf raft.Configuration) error {
+func (r *offlineRecovery) snapshot(st *store.Store, index, term uint64, conf raft.Configuration) error {
 	state, err := r.fsm.Snapshot()
 	if err != nil {
 		return err
@@ -398,7 +373,7 @@ func (r *Recovery) snapshot(st *store.Store, index, term uint64, conf raft.Confi
 }
 
 // Close unlocks the directory.
-func (r *Recovery) Close() error {
+func (r *offlineRecovery) Close() error {
 	if r.backupFile != nil {
 		r.backupFile.Close()
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/datadir/store"
 	"github.com/supnode/supnode/internal/format"
 	sup "github.com/supnode/supnode/supervisor"
@@ -57,11 +58,11 @@ func TestRecoverBeforeEntryThatPanics(t *testing.T) {
 	must(nil, disk.Log().StoreLog(&raft.Log{Index: last + 1, Term: term, Data: data}))
 	must(nil, disk.Close())
 
-	_, err = PrepareRecovery(ctx, RecoveryOptions{Dir: cfg.DataDir})
+	_, err = prepareRecovery(ctx, backend.RecoveryOptions{Dir: cfg.DataDir})
 	if err == nil || !strings.Contains(err.Error(), "StopSupervisor pool") || !strings.Contains(err.Error(), fmt.Sprint("--before ", last+1)) {
 		t.Fatalf("recovery of the whole log: %v", err)
 	}
-	plan, err := PrepareRecovery(ctx, RecoveryOptions{Dir: cfg.DataDir, Before: last + 1})
+	plan, err := prepareRecovery(ctx, backend.RecoveryOptions{Dir: cfg.DataDir, Before: last + 1})
 	must(plan, err)
 	must(plan.Commit(time.Now()))
 	must(nil, plan.Close())

@@ -13,7 +13,7 @@ import (
 )
 
 // restoreBundles copies the bundles of a backup into the data directory.
-func (r *Recovery) restoreBundles() error {
+func (r *offlineRecovery) restoreBundles() error {
 	if r.backup == nil {
 		return nil
 	}
@@ -37,7 +37,7 @@ func (r *Recovery) restoreBundles() error {
 
 // MissingBundles returns the files of listed bundles that the data directory lacks. Commit restores
 // those that a backup contains.
-func (r *Recovery) MissingBundles() (files []string) {
+func (r *offlineRecovery) MissingBundles() (files []string) {
 	r.fsm.View(func(s *fsm.State) {
 		for _, b := range s.Bundles() {
 			file := filepath.Join(r.disk.Dir, bundle.StoreDir, b.Digest.Hex())

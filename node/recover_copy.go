@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/datadir/identity"
 )
 
@@ -16,7 +17,7 @@ func hasNoPeers(ctx context.Context, id *identity.Identity) (bool, error) {
 	if !id.HadRaft() {
 		return id.Cluster() == "", nil // it is either new or an agent
 	}
-	r := &Recovery{Node: id.Name(), id: id}
+	r := &offlineRecovery{RecoveryPlan: backend.RecoveryPlan{Node: id.Name()}, id: id}
 	r.fsm = fsm.Options{ShareSpecs: true}.NewFSM(hclog.NewNullLogger(), func(err error) { r.lost = err })
 	servers, err := r.readDisk(ctx, nil)
 	if errors.Is(err, errNoServer) {

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/datadir/identity"
 	"github.com/supnode/supnode/internal/format"
 	sup "github.com/supnode/supnode/supervisor"
@@ -22,7 +23,7 @@ func TestRecoveryRequiresJoiningServerWithKeepCommands(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r := &Recovery{fsm: fsm.NewFSM(hclog.NewNullLogger(), check)}
+	r := &offlineRecovery{fsm: fsm.Options{}.NewFSM(hclog.NewNullLogger(), check)}
 	apply := func(c fsm.Command, placements ...fsm.Placement) {
 		data, err := fsm.Encode(fsm.Entry{Commands: []fsm.Command{c}, Placements: placements}, format.Version)
 		check(err)
@@ -47,11 +48,11 @@ func TestRecoveryRequiresJoiningServerWithKeepCommands(t *testing.T) {
 	check(errors.Join(st.Stable().SetUint64([]byte("CurrentTerm"), 1), r.snapshot(st, r.fsm.Index(), 1, conf),
 		st.Close(), id.RaftCreated(), id.Close()))
 
-	_, err = PrepareRecovery(t.Context(), RecoveryOptions{Dir: dir, Lost: []sup.NodeName{"n2"}})
+	_, err = prepareRecovery(t.Context(), backend.RecoveryOptions{Dir: dir, Lost: []sup.NodeName{"n2"}})
 	if err == nil || !strings.Contains(err.Error(), "n2,n3:") {
 		t.Fatalf("recovery without n3: %v", err)
 	}
-	r, err = PrepareRecovery(t.Context(), RecoveryOptions{Dir: dir, Lost: []sup.NodeName{"n2", "n3"}})
+	r, err = prepareRecovery(t.Context(), backend.RecoveryOptions{Dir: dir, Lost: []sup.NodeName{"n2", "n3"}})
 	check(err)
 	check(r.Close())
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/datadir/store"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
@@ -59,13 +60,13 @@ func TestInvalidStateIsReportedAndSalvaged(t *testing.T) {
 	// Store the snapshot unverified, as earlier releases did.
 	disk, err := store.Open(store.Options{Dir: n.id.RaftDir(), Fatal: func(err error) { t.Error(err) }})
 	must(disk, err)
-	must(nil, (&Recovery{fsm: r.FSM}).snapshot(disk, r.FSM.Index(), r.Raft.CurrentTerm(), raft.Configuration{Servers: r.Configuration()}))
+	must(nil, (&offlineRecovery{fsm: r.FSM}).snapshot(disk, r.FSM.Index(), r.Raft.CurrentTerm(), raft.Configuration{Servers: r.Configuration()}))
 	must(nil, disk.Close())
 	if _, err := Start(ctx, cfg); err == nil || !strings.Contains(err.Error(), "--salvage") {
 		t.Fatalf("start with the invalid snapshot: %v", err)
 	}
 
-	plan, err := PrepareRecovery(ctx, RecoveryOptions{Dir: cfg.DataDir, Salvage: true})
+	plan, err := prepareRecovery(ctx, backend.RecoveryOptions{Dir: cfg.DataDir, Salvage: true})
 	must(plan, err)
 	must(plan.Commit(time.Now()))
 	must(nil, plan.Close())

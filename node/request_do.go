@@ -7,40 +7,45 @@ import (
 	"fmt"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/reqctx"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/node/internal/routing"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Do submits a command and waits for its outcome. It retries across leader changes under the
-// idempotency key, so the command takes effect once; if key is empty, Do generates one. Specs are
-// validated and get their defaults, and commands larger than MaxRequest are rejected.
+// do submits a command and waits for its outcome. It retries across leader changes under the
+// idempotency key, so the command takes effect once; if key is empty, it generates one. Specs are
+// validated and get their defaults, and commands larger than request.MaxSize are rejected.
 //
 // Errors are *supervisor.Problem or the context's error. The latter is wrapped with what the
 // command was waiting for, if known.
-func (n *Node) Do(ctx context.Context, cmd fsm.Command, key string) (Outcome, error) {
-	return n.do(ctx, cmd, key, false)
+func (n *Node) do(ctx context.Context, cmd fsm.Command, key string) (fsm.Outcome, error) {
+	return n.execute(ctx, cmd, key, false)
+}
+
+func (a adapter) Do(ctx context.Context, cmd fsm.Command, key string) (fsm.Outcome, error) {
+	return a.do(ctx, cmd, key)
 }
 
 // DoCommitted is like Do but returns as soon as the command is committed.
-func (n *Node) DoCommitted(ctx context.Context, cmd fsm.Command, key string) (Outcome, error) {
-	return n.do(ctx, cmd, key, true)
+func (n adapter) DoCommitted(ctx context.Context, cmd fsm.Command, key string) (fsm.Outcome, error) {
+	return n.execute(ctx, cmd, key, true)
 }
 
-func (n *Node) do(ctx context.Context, cmd fsm.Command, key string, committed bool) (Outcome, error) {
+func (n *Node) execute(ctx context.Context, cmd fsm.Command, key string, committed bool) (fsm.Outcome, error) {
 	if cmd.Request = nil; !request.IsClientCommand(cmd) {
-		return Outcome{}, request.ErrNotClientCommand
+		return fsm.Outcome{}, request.ErrNotClientCommand
 	}
 	cmd, err := request.Prepare(cmd)
 	if err != nil {
-		return Outcome{}, err
+		return fsm.Outcome{}, err
 	}
 	req, err := request.Identify(cmd, key)
 	if err != nil {
-		return Outcome{}, err
+		return fsm.Outcome{}, err
 	}
-	req.By, _ = ctx.Value(askerKey{}).(string)
+	req.By = reqctx.Requester(ctx)
 	cmd.Request = req
 	reply, err := n.submit(ctx, request.Envelope{Command: cmd, Committed: committed})
 	for _, w := range reply.Warnings { // Go callers get no response to carry them
@@ -60,7 +65,7 @@ func (n *Node) do(ctx context.Context, cmd fsm.Command, key string, committed bo
 }
 
 // submit sends req to the leader, retrying until it gets an answer.
-func (n *Node) submit(ctx context.Context, req request.Envelope) (reply Outcome, err error) {
+func (n *Node) submit(ctx context.Context, req request.Envelope) (reply fsm.Outcome, err error) {
 	sent := false // whether a leader may have received req
 	err = n.router.AtLeader(ctx, func(ctx context.Context, at routing.Target) error {
 		reply, err = n.atLeader.do.CallAt(ctx, at, req)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/api/reqctx"
 	"github.com/supnode/supnode/internal/format/feature"
 	"github.com/supnode/supnode/internal/poll"
@@ -33,7 +34,7 @@ const (
 //
 // StartRestart returns the node's status once the restart has begun; see
 // [supervisor.NodeInfo.RestartFinished]. Errors are *supervisor.Problem or the context's error.
-func (n *Node) StartRestart(ctx context.Context, name sup.NodeName) (sup.NodeInfo, error) {
+func (n adapter) StartRestart(ctx context.Context, name sup.NodeName) (sup.NodeInfo, error) {
 	before, err := n.nodeStatus(ctx, name)
 	if err != nil {
 		return before, err
@@ -41,7 +42,7 @@ func (n *Node) StartRestart(ctx context.Context, name sup.NodeName) (sup.NodeInf
 	if status := fsm.NodeStatus(before.Status); status == fsm.MemberDown || status == fsm.MemberLeft {
 		return before, cannotRestart(name, fmt.Errorf("its status is %s; start supnode on its host", status))
 	}
-	a, err := n.Read(ctx, Query{Kind: QueryCluster})
+	a, err := n.read(ctx, backend.Query{Kind: backend.QueryCluster})
 	if err != nil {
 		return before, err
 	}
@@ -49,7 +50,7 @@ func (n *Node) StartRestart(ctx context.Context, name sup.NodeName) (sup.NodeInf
 		return before, restartNeedsUpgrade(a.Cluster.Older)
 	}
 	req := restartRequest{NextLease: reqctx.NextLease(ctx)}
-	req.By, _ = ctx.Value(askerKey{}).(string)
+	req.By = reqctx.Requester(ctx)
 	if name == n.cfg.Name {
 		return n.beginRestart(ctx, req)
 	}
@@ -57,7 +58,7 @@ func (n *Node) StartRestart(ctx context.Context, name sup.NodeName) (sup.NodeInf
 }
 
 func (n *Node) nodeStatus(ctx context.Context, name sup.NodeName) (sup.NodeInfo, error) {
-	a, err := n.Read(ctx, Query{Kind: QueryNode, Node: name})
+	a, err := n.read(ctx, backend.Query{Kind: backend.QueryNode, Node: name})
 	if err != nil {
 		return sup.NodeInfo{}, err
 	}

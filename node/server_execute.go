@@ -16,7 +16,7 @@ import (
 )
 
 // handleDo runs a command on the leader.
-func (s *server) handleDo(ctx context.Context, req request.Envelope) (Outcome, error) {
+func (s *server) handleDo(ctx context.Context, req request.Envelope) (fsm.Outcome, error) {
 	switch c := req.Command; {
 	case c.Upgrade != nil, c.Set != nil, c.ForgetNode != nil:
 		return s.executeExclusively(ctx, req)
@@ -30,7 +30,7 @@ func (s *server) handleDo(ctx context.Context, req request.Envelope) (Outcome, e
 const maxWarnings = 16
 
 // executeManifest runs a command that may remove supervisors, and warns about the keys that it has retained.
-func (s *server) executeManifest(ctx context.Context, req request.Envelope) (Outcome, error) {
+func (s *server) executeManifest(ctx context.Context, req request.Envelope) (fsm.Outcome, error) {
 	name := req.Command.Concerns().Supervisor
 	retained := func() (warnings []string) {
 		s.replica.FSM.View(func(state *fsm.State) { warnings = state.RetainedKeyWarnings(name) })
@@ -51,9 +51,9 @@ func (s *server) executeManifest(ctx context.Context, req request.Envelope) (Out
 
 // executeExclusively runs a command that is checked against the set of servers. Such commands exclude
 // membership changes and each other.
-func (s *server) executeExclusively(ctx context.Context, req request.Envelope) (Outcome, error) {
+func (s *server) executeExclusively(ctx context.Context, req request.Envelope) (fsm.Outcome, error) {
 	done := make(chan struct{})
-	var result Outcome
+	var result fsm.Outcome
 	failure := s.node.life.ClosingErr()
 	// Hold the lock until the command commits or leadership ends, even if the client leaves.
 	s.node.callbacks.Go(func() {
@@ -66,7 +66,7 @@ func (s *server) executeExclusively(ctx context.Context, req request.Envelope) (
 	case <-done:
 		return result, failure
 	case <-ctx.Done():
-		return Outcome{}, ctx.Err()
+		return fsm.Outcome{}, ctx.Err()
 	}
 }
 
@@ -91,17 +91,17 @@ func (s *server) isRetry(cmd fsm.Command) (known bool) {
 }
 
 // Execute checks and proposes a command and waits for its outcome.
-func (s *server) Execute(ctx context.Context, req request.Envelope) (Outcome, error) {
+func (s *server) Execute(ctx context.Context, req request.Envelope) (fsm.Outcome, error) {
 	lead := s.election.Leadership()
 	if lead == nil {
-		return Outcome{}, s.node.router.NotLeader()
+		return fsm.Outcome{}, s.node.router.NotLeader()
 	}
 	if up := req.Command.Upgrade; up != nil {
 		req.Command.Upgrade = new(*up)
 		req.Command.Upgrade.Emptied = s.members.Wiped(ctx, up.Version)
 	}
 	if err := s.CheckVersion(req.Command); err != nil {
-		return Outcome{}, err
+		return fsm.Outcome{}, err
 	}
 	r := service.Request{Envelope: req, Retry: s.isRetry(req.Command)}
 	for _, hooks := range s.node.hooks {
@@ -109,23 +109,23 @@ func (s *server) Execute(ctx context.Context, req request.Envelope) (Outcome, er
 			continue
 		}
 		if o, err := hooks.Answer(ctx, s, r); err != nil {
-			return Outcome{}, err
+			return fsm.Outcome{}, err
 		} else if o != nil {
 			return *o, nil
 		}
 	}
 	prepared, p := s.prepare(ctx, r)
 	if err := ctx.Err(); err != nil { // an interrupted check has no verdict
-		return Outcome{}, err
+		return fsm.Outcome{}, err
 	}
 	if p != nil {
 		if !r.Retry && s.isRetry(req.Command) { // an earlier attempt was applied meanwhile, and may have caused the refusal
 			return s.Execute(ctx, req)
 		}
 		if _, err := lead.Driver.ReadIndex(ctx); errors.Is(err, leader.ErrOver) { // its successor may accept the command
-			return Outcome{}, s.node.router.NotLeader()
+			return fsm.Outcome{}, s.node.router.NotLeader()
 		}
-		return Outcome{}, p
+		return fsm.Outcome{}, p
 	}
 	req.Command = prepared
 	key := req.Command.Request.Key
@@ -133,22 +133,22 @@ func (s *server) Execute(ctx context.Context, req request.Envelope) (Outcome, er
 	defer forget()
 	res, err := lead.Driver.Ask(ctx, req.Command)
 	if err != nil {
-		return Outcome{}, unknownIfOver(err)
+		return fsm.Outcome{}, unknownIfOver(err)
 	}
 	switch res.Status {
 	case fsm.Refused:
-		return Outcome{}, res.Problem
+		return fsm.Outcome{}, res.Problem
 	case fsm.OK:
 		return s.withOrphans(req.Command, *res.Outcome), nil
 	case fsm.Stale: // a manifest from the config file that was already created
-		return Outcome{Supervisor: req.Command.StartSupervisor.Spec.Name}, nil
+		return fsm.Outcome{Supervisor: req.Command.StartSupervisor.Spec.Name}, nil
 	}
 	if req.Committed {
 		if o, known := s.committed(req.Command); known {
 			return o, nil
 		}
 	}
-	var o *Outcome
+	var o *fsm.Outcome
 	var claim uint64
 	s.replica.FSM.View(func(state *fsm.State) {
 		o, _, _ = state.Outcome(key)
@@ -156,13 +156,13 @@ func (s *server) Execute(ctx context.Context, req request.Envelope) (Outcome, er
 	})
 	switch d := req.Command.Deliver; {
 	case d != nil && d.Claim == claim:
-		return Outcome{Claim: claim}, nil
+		return fsm.Outcome{Claim: claim}, nil
 	case o == nil:
 		o, err = s.await(ctx, lead, req.Command, done)
 	}
 	switch {
 	case err != nil:
-		return Outcome{}, err
+		return fsm.Outcome{}, err
 	case o == nil: // the previous claim was released without sending, so claim again
 		return s.Execute(ctx, req)
 	}
@@ -171,7 +171,7 @@ func (s *server) Execute(ctx context.Context, req request.Envelope) (Outcome, er
 
 // committed returns the reply to DoCommitted: the target of cmd. known is false if the ID of a new
 // child is not available.
-func (s *server) committed(cmd fsm.Command) (o Outcome, known bool) {
+func (s *server) committed(cmd fsm.Command) (o fsm.Outcome, known bool) {
 	s.replica.FSM.View(func(state *fsm.State) {
 		k := request.Target(state, cmd)
 		o.Index, o.Supervisor, o.Child = state.Index(), k.Supervisor, k.Child
@@ -180,7 +180,7 @@ func (s *server) committed(cmd fsm.Command) (o Outcome, known bool) {
 }
 
 // await waits for the outcome of cmd or the loss of leadership.
-func (s *server) await(ctx context.Context, lead *election.Leadership, cmd fsm.Command, done <-chan *Outcome) (*Outcome, error) {
+func (s *server) await(ctx context.Context, lead *election.Leadership, cmd fsm.Command, done <-chan *fsm.Outcome) (*fsm.Outcome, error) {
 	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()
 	var hang request.HangDetector
@@ -203,7 +203,7 @@ func (s *server) await(ctx context.Context, lead *election.Leadership, cmd fsm.C
 }
 
 // withOrphans adds to the outcome of a stop the nodes on which a copy may still be running.
-func (s *server) withOrphans(cmd fsm.Command, o Outcome) Outcome {
+func (s *server) withOrphans(cmd fsm.Command, o fsm.Outcome) fsm.Outcome {
 	if cmd.StopSupervisor == nil && cmd.StopChild == nil && cmd.TerminateChild == nil {
 		return o
 	}

@@ -27,11 +27,11 @@ func TestCommandsWaitForMembershipChanges(t *testing.T) {
 		done := make(chan error, 1)
 		err := n.server().members.Exclusive(ctx, func() error {
 			go func() {
-				_, err := n.Do(ctx, cmd, "")
+				_, err := n.do(ctx, cmd, "")
 				done <- err
 			}()
 			for range 10 { // other commands overtake it
-				if _, err := n.Do(ctx, fsm.Command{Drain: &fsm.Drain{Node: "n1", Undo: true}}, ""); err != nil {
+				if _, err := n.do(ctx, fsm.Command{Drain: &fsm.Drain{Node: "n1", Undo: true}}, ""); err != nil {
 					return err
 				}
 			}

@@ -6,15 +6,17 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/supnode/supnode/internal/api/backend"
 )
 
 func TestListsWaitForAProcessorButLookupsDoNot(t *testing.T) {
 	l := runVirtual(t, 1, "", withDefaultLease, func(c *randomCluster) {
 		n := c.leader().running()
-		read := func(q Query) error {
+		read := func(q backend.Query) error {
 			ctx, cancel := context.WithTimeout(c.ctx, time.Second)
 			defer cancel()
-			_, err := n.Read(ctx, q)
+			_, err := n.read(ctx, q)
 			return err
 		}
 		computing := n.server().computing
@@ -22,19 +24,19 @@ func TestListsWaitForAProcessorButLookupsDoNot(t *testing.T) {
 			computing <- struct{}{}
 		}
 		for _, stale := range []bool{false, true} {
-			if read(Query{Kind: QueryNodes, Stale: stale}) == nil {
+			if read(backend.Query{Kind: backend.QueryNodes, Stale: stale}) == nil {
 				c.fail("a list (stale: %t) was computed while other lists had every processor", stale)
 			}
-			if err := read(Query{Kind: QueryNode, Node: n.Name(), Stale: stale}); err != nil {
+			if err := read(backend.Query{Kind: backend.QueryNode, Node: n.Name(), Stale: stale}); err != nil {
 				c.fail("a lookup (stale: %t) waited for the lists: %v", stale, err)
 			}
 		}
-		for _, q := range []Query{
-			{Kind: QueryEvents, Stale: true},
-			{Kind: QueryEvents, Limit: 1},
-			{Kind: QueryNames, Name: "absent"},
-			{Kind: QueryCount, Supervisor: "absent"},
-			{Kind: QueryChildren, Supervisor: "absent", ReplicaOf: "web"},
+		for _, q := range []backend.Query{
+			{Kind: backend.QueryEvents, Stale: true},
+			{Kind: backend.QueryEvents, Limit: 1},
+			{Kind: backend.QueryNames, Name: "absent"},
+			{Kind: backend.QueryCount, Supervisor: "absent"},
+			{Kind: backend.QueryChildren, Supervisor: "absent", ReplicaOf: "web"},
 		} {
 			began := time.Now()
 			if err := read(q); time.Since(began) >= time.Second {
@@ -42,7 +44,7 @@ func TestListsWaitForAProcessorButLookupsDoNot(t *testing.T) {
 			}
 		}
 		time.AfterFunc(time.Second/2, func() { <-computing })
-		if err := read(Query{Kind: QueryNodes}); err != nil {
+		if err := read(backend.Query{Kind: backend.QueryNodes}); err != nil {
 			c.fail("a list failed instead of waiting for its turn: %v", err)
 		}
 	})
@@ -62,7 +64,7 @@ func TestFollowerDropsAnAbandonedList(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(c.ctx, time.Second)
 		defer cancel()
-		if _, err := n.Read(ctx, Query{Kind: QuerySupervisors, Stale: true}); !errors.Is(err, context.DeadlineExceeded) {
+		if _, err := n.read(ctx, backend.Query{Kind: backend.QuerySupervisors, Stale: true}); !errors.Is(err, context.DeadlineExceeded) {
 			c.fail("a list whose client gave up while other lists had every processor returned %v, want the client's timeout", err)
 		}
 	})
@@ -79,7 +81,7 @@ func TestIsolatedLeaderAnswersNoRead(t *testing.T) {
 		read := func() error {
 			ctx, cancel := context.WithTimeout(c.ctx, defaultTTL)
 			defer cancel()
-			_, err := nodeOf(old).Read(ctx, Query{Kind: QueryNodes})
+			_, err := nodeOf(old).read(ctx, backend.Query{Kind: backend.QueryNodes})
 			return err
 		}
 		if err := read(); err != nil {

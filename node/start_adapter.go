@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/node/internal/actors/locator"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
 	"github.com/supnode/supnode/node/internal/request"
@@ -63,19 +64,19 @@ func (a adapter) Authorize(ctx context.Context, from sup.NodeName, needs sup.Rol
 	return a.authorize(ctx, from, needs)
 }
 
-func (a adapter) Submit(ctx context.Context, req request.Envelope) (Outcome, error) {
+func (a adapter) Submit(ctx context.Context, req request.Envelope) (fsm.Outcome, error) {
 	a.awaitResumed(ctx) // the end of a restart fails all of the node's claims (U5)
 	return a.submit(ctx, req)
 }
 
-func (a adapter) Record(ctx context.Context, d fsm.Delivered) (*Outcome, error) {
+func (a adapter) Record(ctx context.Context, d fsm.Delivered) (*fsm.Outcome, error) {
 	// The outcome must be recorded even if the client's token has been revoked meanwhile.
 	r, err := a.atLeader.delivered.Call(rpc.SameClient(ctx, context.Background()), d)
 	return r.Outcome, err
 }
 
 func (a adapter) ReadPlace(ctx context.Context, k sup.Key, stale bool) (locator.Place, uint64, error) {
-	r, err := a.Read(ctx, Query{Kind: QueryPlace, Supervisor: k.Supervisor, Child: k.Child, Stale: stale})
+	r, err := a.read(ctx, backend.Query{Kind: backend.QueryPlace, Supervisor: k.Supervisor, Child: k.Child, Stale: stale})
 	if err != nil {
 		return locator.Place{}, 0, err
 	}
@@ -85,8 +86,8 @@ func (a adapter) ReadPlace(ctx context.Context, k sup.Key, stale bool) (locator.
 func (a adapter) HasLeader() bool { return a.router.LeaderName() != "" }
 
 func (a adapter) Replicas(ctx context.Context, set sup.Key, stale bool) (replicas []sup.ChildInfo, err error) {
-	for q := (Query{Kind: QueryChildren, Supervisor: set.Supervisor, ReplicaOf: set.Child, Stale: stale}); ; {
-		r, err := a.Read(ctx, q)
+	for q := (backend.Query{Kind: backend.QueryChildren, Supervisor: set.Supervisor, ReplicaOf: set.Child, Stale: stale}); ; {
+		r, err := a.read(ctx, q)
 		if err != nil {
 			return nil, err
 		}
@@ -113,7 +114,7 @@ func (a adapter) NodeAddr(ctx context.Context, name sup.NodeName) (string, error
 	if addr := a.knownAddr(name); addr != "" {
 		return addr, nil
 	}
-	r, err := a.Read(ctx, Query{Kind: QueryNode, Node: name, Stale: !a.HasLeader()})
+	r, err := a.read(ctx, backend.Query{Kind: backend.QueryNode, Node: name, Stale: !a.HasLeader()})
 	if err != nil {
 		return "", err
 	}
@@ -150,7 +151,7 @@ func (a adapter) ExitDetail(ctx context.Context, e sup.Event) string {
 	if c, _, err := a.Child(ctx, sup.Key{Supervisor: e.Supervisor, Child: e.Child}, "", stale); err == nil && matches(c) {
 		return c.LastExit.Detail
 	}
-	removed, _ := a.Read(ctx, Query{Kind: QueryChildren, Supervisor: e.Supervisor, Status: sup.StatusEnded, Stale: stale})
+	removed, _ := a.read(ctx, backend.Query{Kind: backend.QueryChildren, Supervisor: e.Supervisor, Status: sup.StatusEnded, Stale: stale})
 	for _, c := range removed.Children {
 		if matches(&c) {
 			return c.LastExit.Detail

@@ -49,7 +49,7 @@ func TestLocalNodeOpensCopyWithoutAdoptingIt(t *testing.T) {
 		awaitText(t, logged, "copied or restored")
 		_, err := startSingle(t, dir)
 		expect.Error(t, err, "nodes adopt")
-		_, err = identity.Adopt(dir)
+		err = node.Adopt(dir)
 		expect.NoError(t, err)
 		_, err = startSingle(t, dir)
 		expect.NoError(t, err)

@@ -44,7 +44,7 @@ func TestOnlyRequestsAreProposedForClients(t *testing.T) {
 		if request.IsClientCommand(c) {
 			t.Errorf("%s: taken", name)
 		}
-		if _, err := new(Node).Do(context.Background(), c, ""); err == nil {
+		if _, err := new(Node).do(context.Background(), c, ""); err == nil {
 			t.Errorf("%s: done", name)
 		}
 	}

@@ -261,7 +261,7 @@ type pager struct{ returned chan struct{} }
 
 func (p pager) Write(line []byte) (int, error) {
 	if strings.Contains(string(line), "child failed") {
-		time.Sleep(node.DefaultLeaseTTL + time.Second/2)
+		time.Sleep(node.Config{}.WithDefaults().LeaseTTL + time.Second/2)
 		poll.Notify(p.returned)
 	}
 	return len(line), nil

@@ -177,7 +177,7 @@ func (n *Node) startManifest(ctx context.Context, m sup.Spec, attempted func()) 
 	n.logWarnings(m, nil) // the nodes with its spread tag may not have joined yet
 	cmd := fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: m.WithDefaults(), Home: n.cfg.Name, Once: true}}
 	for wait := time.Second; ; wait = min(2*wait, time.Minute) {
-		_, err := n.Do(ctx, cmd, "")
+		_, err := n.do(ctx, cmd, "")
 		p, refused := errors.AsType[*sup.Problem](err)
 		switch {
 		case ctx.Err() != nil:

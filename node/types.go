@@ -3,8 +3,6 @@ package node
 import (
 	"time"
 
-	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/node/internal/actors/locator"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -47,27 +45,6 @@ type Check struct {
 	Detail string `json:"detail"`
 }
 
-// Outcome is the result of a command; see [Node.Do].
-type Outcome = fsm.Outcome
-
-// Place is the location of a child, as returned for QueryPlace.
-type Place struct {
-	Status      sup.Status   `json:"status"`
-	Reason      string       `json:"reason,omitempty"`      // why the child is pending
-	Node        sup.NodeName `json:"node,omitempty"`        // set while running
-	Addr        string       `json:"addr,omitempty"`        // RPC address of Node
-	Incarnation uint64       `json:"incarnation,omitempty"` // set while running
-	// Assigned is the incarnation that is starting or stopping on Node.
-	Assigned uint64 `json:"assigned,omitempty" since:"3"`
-	// OnDemand means that a message activates the child if it is passive.
-	OnDemand bool `json:"on_demand,omitempty" since:"3"`
-	// Failure is the cause of the last exit, if it was a failure and the child is not running.
-	Failure string `json:"failure,omitempty" output:"mask" since:"4"`
-}
-
-// String returns the status, with the reason if the child is pending or has failed.
-func (p Place) String() string { return locator.Place(p).String() }
-
 // NodeProblem is a fault of a node, or of a workload if Supervisor is set.
 type NodeProblem struct {
 	Node       sup.NodeName `json:"node,omitempty" cbor:"1,keyasint"`
@@ -79,23 +56,8 @@ type NodeProblem struct {
 	Title      string       `json:"title,omitempty" output:"none" cbor:"-" since:"7,optional" doc:"A headline for the problem."`
 }
 
-// Judge is an authorizer. It returns a problem unless token has the needed role. The token is empty
-// if the client sent none.
-type Judge func(token string, needs sup.Role) *sup.Problem
-
-// MaxPage bounds the children or events of one Answer.
-const MaxPage = 1000
-
-// MaxPageBytes is the approximate JSON size limit of one Answer. A page may exceed it by one item.
-const MaxPageBytes = 512 << 10
-
 // Limits on waiting for events.
 const (
-	// MaxWait bounds Query.Wait.
-	MaxWait = 25 * time.Second
-	// MaxWatchers bounds the queries that wait for events on one server. Further ones fail with
-	// busy. It does not apply to [Node.Follow] and other subscriptions.
-	MaxWatchers = 128
 	// staleReadTimeout is how long an agent waits for one server, in addition to Query.Wait.
 	staleReadTimeout = 3 * time.Second
 	// followAgain is the pause before an agent retries when no current server answers.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -16,7 +16,7 @@ func TestAnswerCrossesNodePort(t *testing.T) {
 	t.Parallel()
 	at := time.Date(2026, 3, 4, 5, 6, 7, 123456789, time.UTC)
 	left, three := sup.Duration(5), 3
-	want := node.Answer{
+	want := backend.Answer{
 		Index: 7, By: "n1", Leader: "n2",
 		Supervisors: []sup.Info{{Name: "a", Selector: sup.OnNode("n1"), ChildrenByNode: map[sup.NodeName]int{"n1": 2}, StartedAt: at}},
 		Child: &sup.ChildInfo{ID: "w", Args: []json.RawMessage{json.RawMessage(`{"a":1}`)}, Selector: sup.RoundRobin, ShutdownTimeout: sup.Infinity,
@@ -30,7 +30,7 @@ func TestAnswerCrossesNodePort(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var got node.Answer
+	var got backend.Answer
 	if err := rpc.Decode(b, &got); err != nil {
 		t.Fatal(err)
 	}

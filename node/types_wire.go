@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/node/internal/consensus/membership"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/node/internal/service"
@@ -28,7 +29,7 @@ const methodDelivered = "delivered"
 
 // deliveredReply holds the recorded outcome, if any.
 type deliveredReply struct {
-	Outcome *Outcome `cbor:"1,keyasint,omitempty"`
+	Outcome *fsm.Outcome `cbor:"1,keyasint,omitempty"`
 }
 
 const (
@@ -66,8 +67,8 @@ type transferRequest struct {
 
 // leaderMethods are the calls to the leader that belong to no service.
 type leaderMethods struct {
-	do         *service.LeaderMethod[request.Envelope, Outcome]
-	read       *service.LeaderMethod[Query, Answer]
+	do         *service.LeaderMethod[request.Envelope, fsm.Outcome]
+	read       *service.LeaderMethod[backend.Query, backend.Answer]
 	transfer   *service.LeaderMethod[transferRequest, sup.NodeName]
 	membership *service.LeaderMethod[membership.Change, struct{}]
 	delivered  *service.LeaderMethod[fsm.Delivered, deliveredReply]

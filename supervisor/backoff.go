@@ -26,8 +26,8 @@ var DefaultBackoff = Backoff{Initial: 100e6, Max: 30e9, Factor: 2, Jitter: 0.2, 
 
 // Bounds of a backoff.
 const (
-	MaxBackoff       = Duration(24 * 3600e9) // of initial and max
-	MaxBackoffFactor = 100
+	maxBackoff       = Duration(24 * 3600e9) // of initial and max
+	maxBackoffFactor = 100
 )
 
 // unsetMax marks an omitted Max, whose default depends on Initial.
@@ -119,17 +119,17 @@ func (v *validator) backoff(at string, c ChildSpec) {
 		v.add(at, "a temporary child is never restarted; remove backoff")
 		return
 	}
-	if b.Initial <= 0 || b.Initial > MaxBackoff {
-		v.add(at+".initial", `invalid delay %s; use a positive duration, such as "100ms", of at most %s`, b.Initial, MaxBackoff)
+	if b.Initial <= 0 || b.Initial > maxBackoff {
+		v.add(at+".initial", `invalid delay %s; use a positive duration, such as "100ms", of at most %s`, b.Initial, maxBackoff)
 	}
 	switch {
-	case b.Max <= 0 || b.Max > MaxBackoff:
-		v.add(at+".max", `invalid delay %s; use a positive duration, such as "30s", of at most %s`, b.Max, MaxBackoff)
+	case b.Max <= 0 || b.Max > maxBackoff:
+		v.add(at+".max", `invalid delay %s; use a positive duration, such as "30s", of at most %s`, b.Max, maxBackoff)
 	case b.Max < b.Initial:
 		v.add(at+".max", "%s is shorter than the initial delay (%s)", b.Max, b.Initial)
 	}
-	if !(b.Factor >= 1 && b.Factor <= MaxBackoffFactor) { // NaN too
-		v.add(at+".factor", "%v is not between 1 and %d; use 1 for a constant delay", b.Factor, MaxBackoffFactor)
+	if !(b.Factor >= 1 && b.Factor <= maxBackoffFactor) { // NaN too
+		v.add(at+".factor", "%v is not between 1 and %d; use 1 for a constant delay", b.Factor, maxBackoffFactor)
 	}
 	if !(b.Jitter >= 0 && b.Jitter <= 1) {
 		v.add(at+".jitter", "%v is not between 0 and 1; 0.2 shortens each delay by up to 20%%", b.Jitter)

@@ -22,7 +22,7 @@ func TestS20BackoffGrowsToMax(t *testing.T) {
 	if got := b.Wait(math.MaxUint64, 1); got != b.Initial {
 		t.Errorf("a factor of 1 keeps the wait: %s", got)
 	}
-	b = Backoff{Initial: 1e6, Max: MaxBackoff, Factor: 1.5}
+	b = Backoff{Initial: 1e6, Max: maxBackoff, Factor: 1.5}
 	for i := uint64(1); i < 100; i++ {
 		if a, z := b.Wait(i, 0), b.Wait(i+1, 0); z < a || z > b.Max {
 			t.Fatalf("wait %d is %s, wait %d is %s", i, a, i+1, z)
@@ -48,7 +48,7 @@ func TestS20JitterShortensBackoff(t *testing.T) {
 	if got := (Backoff{Initial: 500, Max: 500, Factor: 2, Jitter: 0.5}).Wait(1, 1_000_000); got != 250 {
 		t.Errorf("very short delay: %d ns", got)
 	}
-	if got := (Backoff{Initial: MaxBackoff, Max: MaxBackoff, Factor: 2, Jitter: 0.5}).Wait(1, 1_000_000); got != MaxBackoff/2 {
+	if got := (Backoff{Initial: maxBackoff, Max: maxBackoff, Factor: 2, Jitter: 0.5}).Wait(1, 1_000_000); got != maxBackoff/2 {
 		t.Errorf("maximum delay: %s", got)
 	}
 }
@@ -94,7 +94,7 @@ func TestS20MissingFieldsHaveDefaults(t *testing.T) {
 	if *inGo.Backoff != defaulted {
 		t.Errorf("WithDefaults() of an empty backoff = %+v, want %+v", *inGo.Backoff, defaulted)
 	}
-	for _, wrong := range []Backoff{{Initial: MaxBackoff + 1, Max: MaxBackoff}, {ResetAfter: -5}} { // as Go can write it
+	for _, wrong := range []Backoff{{Initial: maxBackoff + 1, Max: maxBackoff}, {ResetAfter: -5}} { // as Go can write it
 		c := ChildSpec{ID: "w", Behavior: "x", Backoff: &wrong}.WithDefaults()
 		if c.Validate() == nil {
 			t.Errorf("%+v is valid", wrong)

@@ -93,8 +93,8 @@ func (v *validator) backupPolicy(at string, p BackupPolicy) {
 	case len(p.Command) == 0:
 	case p.Method == BackupPause || p.Method == BackupPostgres || p.Method == BackupLive:
 		v.add(at+"command", "the method %s runs no command; remove one of the two", p.Method)
-	case p.Command[0] == "" || len(p.Command) > MaxArgs || len(command) > maxBackupCommand || strings.Contains(command, "\x00"):
-		v.add(at+"command", "use a program and its arguments: at most %d words and %d bytes, without NUL", MaxArgs, maxBackupCommand)
+	case p.Command[0] == "" || len(p.Command) > maxArgs || len(command) > maxBackupCommand || strings.Contains(command, "\x00"):
+		v.add(at+"command", "use a program and its arguments: at most %d words and %d bytes, without NUL", maxArgs, maxBackupCommand)
 	}
 	if p.Every != 0 && (p.Every < minBackupInterval || p.Every > maxBackupAge) {
 		v.add(at+"every", "%s is not between 1m and ten years", p.Every)

@@ -351,7 +351,7 @@ func (c ChildSpec) canonicalCommand() json.RawMessage {
 		return nil
 	}
 	if a.Image == "" { // an image has its own defaults
-		a.Dir, a.StopSignal, a.StopSignalTo = cmp.Or(a.Dir, "/"), cmp.Or(a.StopSignal, DefaultStopSignal), cmp.Or(a.StopSignalTo, StopGroup)
+		a.Dir, a.StopSignal, a.StopSignalTo = cmp.Or(a.Dir, "/"), cmp.Or(a.StopSignal, defaultStopSignal), cmp.Or(a.StopSignalTo, StopGroup)
 	}
 	if a.Init != nil && *a.Init {
 		a.Init = nil

@@ -11,10 +11,10 @@ import (
 
 // Limits on placement constraints.
 const (
-	MaxRequired   = 16 // tags of one child
-	MaxTagKey     = 128
-	MaxTagValue   = 256
-	MaxPerNodeTop = 1_000_000
+	maxRequired   = 16 // tags of one child
+	maxTagKey     = 128
+	maxTagValue   = 256
+	maxPerNodeTop = 1_000_000
 )
 
 // Unmet describes the first required tag that a node lacks, or returns "". tag looks up one of the
@@ -36,8 +36,8 @@ func (c *ChildSpec) Unmet(tag func(key string) (value string, ok bool)) string {
 
 // constraints validates placement constraints.
 func (v *validator) constraints(at string, c ChildSpec) {
-	if len(c.Require) > MaxRequired {
-		v.add(at+"require", "too many tags: %d (the limit is %d)", len(c.Require), MaxRequired)
+	if len(c.Require) > maxRequired {
+		v.add(at+"require", "too many tags: %d (the limit is %d)", len(c.Require), maxRequired)
 	}
 	for _, key := range slices.Sorted(maps.Keys(c.Require)) {
 		if why := BadTag(key, c.Require[key]); why != "" {
@@ -45,8 +45,8 @@ func (v *validator) constraints(at string, c ChildSpec) {
 		}
 	}
 	v.reserve(at, c)
-	if c.MaxPerNode < 0 || c.MaxPerNode > MaxPerNodeTop {
-		v.add(at+"max_per_node", "%d is not between 1 and %d", c.MaxPerNode, MaxPerNodeTop)
+	if c.MaxPerNode < 0 || c.MaxPerNode > maxPerNodeTop {
+		v.add(at+"max_per_node", "%d is not between 1 and %d", c.MaxPerNode, maxPerNodeTop)
 	}
 }
 
@@ -61,11 +61,11 @@ func (v *validator) spread(at string, s Spec) {
 
 // BadTag returns the reason a node tag is invalid, or "".
 func BadTag(key, value string) string {
-	if key != "" && len(key) <= MaxTagKey && len(value) <= MaxTagValue && utf8.ValidString(key) && utf8.ValidString(value) {
+	if key != "" && len(key) <= maxTagKey && len(value) <= maxTagValue && utf8.ValidString(key) && utf8.ValidString(value) {
 		return ""
 	}
 	return fmt.Sprintf("invalid tag %q: %q; the key must be 1 to %d bytes of UTF-8 and the value at most %d",
-		key, value, MaxTagKey, MaxTagValue)
+		key, value, maxTagKey, maxTagValue)
 }
 
 // validLabel reports whether a name is text without spaces and control characters, of 1 to limit bytes.

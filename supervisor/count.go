@@ -12,7 +12,7 @@ import (
 // Limits on ChildSpec.Count.
 const (
 	MaxCount       = 10_000  // replicas per child spec
-	MaxCounted     = 100_000 // replicas per manifest
+	maxCounted     = 100_000 // replicas per manifest
 	maxCountedArgs = 8 << 20 // total bytes of args across those replicas
 
 	// maxCountedBytes bounds the specs of those replicas, beyond ordinarySpec bytes each.
@@ -127,8 +127,8 @@ func (v *validator) count(at string, c ChildSpec) {
 	for _, a := range c.Args {
 		v.countedArgs += n * len(a)
 	}
-	if v.counted > MaxCounted {
-		v.add(at+"count", "the counts add up to more than %d children; split them across several manifests", MaxCounted)
+	if v.counted > maxCounted {
+		v.add(at+"count", "the counts add up to more than %d children; split them across several manifests", maxCounted)
 		v.counted = math.MinInt // report only once
 	}
 	if v.countedArgs > maxCountedArgs {
@@ -181,5 +181,5 @@ func (v *validator) copiesOf(c ChildSpec) int {
 	if c.Count == nil {
 		return v.copies
 	}
-	return min(v.copies*max(0, min(*c.Count, MaxCount)), MaxCounted+1)
+	return min(v.copies*max(0, min(*c.Count, MaxCount)), maxCounted+1)
 }

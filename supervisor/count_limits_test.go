@@ -8,8 +8,8 @@ import (
 
 func TestEveryMultipliedFieldIsLimited(t *testing.T) {
 	tags := map[string]string{}
-	for i := range MaxRequired {
-		tags[fmt.Sprint("k", i)] = strings.Repeat("v", MaxTagValue)
+	for i := range maxRequired {
+		tags[fmt.Sprint("k", i)] = strings.Repeat("v", maxTagValue)
 	}
 	for name, c := range map[string]ChildSpec{
 		"tags":        {Behavior: "b", Require: tags},

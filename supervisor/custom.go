@@ -34,7 +34,7 @@ type SelectorChild struct {
 // The limits of custom selectors.
 const (
 	SelectorTimeout = Duration(100e6)
-	MaxSelectorName = 128 // bytes
+	maxSelectorName = 128 // bytes
 )
 
 // Selectors is a registry of custom selectors. Register them before starting the node. The zero
@@ -89,4 +89,4 @@ func (s *Selectors) Names() []string {
 // Custom returns a Selector that calls the function registered under name.
 func Custom(name string) *Selector { return &Selector{Kind: SelectCustom, Custom: name} }
 
-func validSelectorName(name string) bool { return validLabel(name, MaxSelectorName) }
+func validSelectorName(name string) bool { return validLabel(name, maxSelectorName) }

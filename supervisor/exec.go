@@ -22,8 +22,8 @@ func WhereIsBehavior(name string) string {
 	return "check the name, or start a node that registers the behavior"
 }
 
-// MaxEnvFiles is the maximum number of files in env_file.
-const MaxEnvFiles = 16
+// maxEnvFiles is the maximum number of files in env_file.
+const maxEnvFiles = 16
 
 // ExecArgs is the first argument of an exec child. Any further arguments, strings or numbers, are
 // appended to Args, so that children of one template can differ (S34).
@@ -87,8 +87,8 @@ const (
 // StopSignal names the signal that asks a command to stop. The default is SIGTERM.
 type StopSignal string
 
-// DefaultStopSignal is used when a command sets no StopSignal.
-const DefaultStopSignal StopSignal = "SIGTERM"
+// defaultStopSignal is used when a command sets no StopSignal.
+const defaultStopSignal StopSignal = "SIGTERM"
 
 // StopTarget selects the processes that receive the stop signal. The default is StopGroup.
 type StopTarget string
@@ -182,8 +182,8 @@ func (v *validator) execEnv(o *object, a *ExecArgs) {
 	if why := WrongSecretName(a.EnvSecret); o.given("env_secret") && !o.bad["env_secret"] && why != "" {
 		o.wrong("env_secret", "%s", why)
 	}
-	if len(a.EnvFile) > MaxEnvFiles {
-		o.wrong("env_file", "too many files: %d (the limit is %d)", len(a.EnvFile), MaxEnvFiles)
+	if len(a.EnvFile) > maxEnvFiles {
+		o.wrong("env_file", "too many files: %d (the limit is %d)", len(a.EnvFile), maxEnvFiles)
 	}
 	for i, file := range a.EnvFile {
 		switch {

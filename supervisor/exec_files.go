@@ -11,7 +11,7 @@ import (
 // Limits on the files of a command.
 const (
 	MaxFiles       = 64       // entries of ExecArgs.Files
-	MaxFileContent = 16 << 10 // total bytes of their Content
+	maxFileContent = 16 << 10 // total bytes of their Content
 	MaxFileBytes   = 1 << 20  // total bytes that an incarnation receives
 	maxFileName    = 255
 )
@@ -77,8 +77,8 @@ func (o *object) files() map[string]File {
 			content += len(*f.Content)
 		}
 	}
-	if content > MaxFileContent {
-		o.wrong("files", "the contents add up to %d bytes (the limit is %d); use from for larger files", content, MaxFileContent)
+	if content > maxFileContent {
+		o.wrong("files", "the contents add up to %d bytes (the limit is %d); use from for larger files", content, maxFileContent)
 	}
 	return files
 }

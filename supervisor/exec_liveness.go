@@ -25,7 +25,7 @@ type Liveness struct {
 
 // The defaults of Liveness. InitialDelay defaults to Interval.
 const (
-	DefaultProbeInterval Duration = 10e9
+	defaultProbeInterval Duration = 10e9
 	DefaultProbeTimeout  Duration = 1e9
 	DefaultProbeFailures          = 3
 )
@@ -46,7 +46,7 @@ func (o *object) liveness(raw json.RawMessage) *Liveness {
 	if !ok {
 		return nil
 	}
-	l := &Liveness{Interval: DefaultProbeInterval, Timeout: DefaultProbeTimeout, Failures: DefaultProbeFailures}
+	l := &Liveness{Interval: defaultProbeInterval, Timeout: DefaultProbeTimeout, Failures: DefaultProbeFailures}
 	if in.given("healthcheck") {
 		l = &Liveness{} // the node takes the zero fields from the image
 	}

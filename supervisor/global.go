@@ -8,18 +8,18 @@ import (
 
 // Bounds of global names (S43).
 const (
-	MaxGlobalName   = 128 // bytes
+	maxGlobalName   = 128 // bytes
 	MaxNamesOfChild = 16
 )
 
 // WrongGlobalName returns the reason a global name is invalid, or "". Names cannot contain a slash
 // or colon, so they are unambiguous wherever SUP/CHILD is accepted.
 func WrongGlobalName(name string) string {
-	if len(name) <= MaxGlobalName && ChildID(name).Valid() {
+	if len(name) <= maxGlobalName && ChildID(name).Valid() {
 		return ""
 	}
 	return fmt.Sprintf("%q is not a valid global name; use 1 to %d letters, digits, _, - or ., not beginning with a dot",
-		name, MaxGlobalName)
+		name, maxGlobalName)
 }
 
 // Named yields each global name declared by the children of supervisor n, at any depth, with the

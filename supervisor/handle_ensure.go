@@ -64,7 +64,7 @@ func (h *Handle) startAgain(ctx context.Context, at Cluster, o Options, stopped 
 	if _, err := at.StartSupervisor(reqctx.WithKeepData(ctx), o); !needsUpgrade(err) {
 		return err
 	}
-	_, resumable := h.at.(HistoryCluster)
+	_, resumable := h.at.(historyCluster)
 	if exceeded || *cmp.Or(stopped.HasData, &resumable) { // older leaders do not set HasData
 		switch err := h.Resume(ctx); {
 		case errors.As(err, new(*ConflictError)):

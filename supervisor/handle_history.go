@@ -6,9 +6,9 @@ import (
 	"reflect"
 )
 
-// HistoryCluster is a Cluster that retains stopped supervisors and manifest history. *node.Node
+// historyCluster is a Cluster that retains stopped supervisors and manifest history. *node.Node
 // implements it. See the corresponding methods of Handle.
-type HistoryCluster interface {
+type historyCluster interface {
 	ResumeSupervisor(ctx context.Context, n Name) error
 	PurgeSupervisor(ctx context.Context, n Name) error
 	History(ctx context.Context, n Name) ([]Revision, error)
@@ -31,7 +31,7 @@ func extension[T any](h *Handle) (T, error) {
 // including dynamic children but not temporary ones. If it fails, the data remains retained.
 // Outside group strategies, a dynamic child that cannot start is retried and does not make it fail.
 func (h *Handle) Resume(ctx context.Context) error {
-	at, err := extension[HistoryCluster](h)
+	at, err := extension[historyCluster](h)
 	if err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func (h *Handle) Resume(ctx context.Context) error {
 // Purge deletes a stopped top-level supervisor with its checkpoints and manifest history. The durable
 // messages that it has sent are still delivered, unless their recipient is gone and cannot be created.
 func (h *Handle) Purge(ctx context.Context) error {
-	at, err := extension[HistoryCluster](h)
+	at, err := extension[historyCluster](h)
 	if err != nil {
 		return err
 	}
@@ -50,7 +50,7 @@ func (h *Handle) Purge(ctx context.Context) error {
 
 // History lists the last ten manifests that were applied successfully, oldest first.
 func (h *Handle) History(ctx context.Context) ([]Revision, error) {
-	at, err := extension[HistoryCluster](h)
+	at, err := extension[historyCluster](h)
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func (h *Handle) History(ctx context.Context) ([]Revision, error) {
 // Export returns a revision of the manifest. Revision 0 selects the current specs, including direct
 // children that were added with StartChild.
 func (h *Handle) Export(ctx context.Context, revision uint64) (Export, error) {
-	at, err := extension[HistoryCluster](h)
+	at, err := extension[historyCluster](h)
 	if err != nil {
 		return Export{}, err
 	}
@@ -70,7 +70,7 @@ func (h *Handle) Export(ctx context.Context, revision uint64) (Export, error) {
 // Rollback applies an earlier revision. If it is no longer retained, the error is a
 // *NotRetainedError.
 func (h *Handle) Rollback(ctx context.Context, revision uint64) ([]Change, error) {
-	at, err := extension[HistoryCluster](h)
+	at, err := extension[historyCluster](h)
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +83,7 @@ func (h *Handle) ApplyIfMatch(ctx context.Context, o Options, etag string) ([]Ch
 	if etag == "" { // the cluster would apply unconditionally
 		return nil, InvalidSpec([]FieldError{{Location: "etag", Message: "is empty; Export returns an etag from cluster version 3 on"}})
 	}
-	at, err := extension[HistoryCluster](h)
+	at, err := extension[historyCluster](h)
 	if err == nil {
 		err = h.setName(&o)
 	}

@@ -13,9 +13,9 @@ type RestartOptions struct {
 	Force          bool     `json:"force,omitempty" doc:"Restart a replica even if no other replica of its set serves."`
 }
 
-// RolloutCluster is a Cluster that restarts and scales replica sets. *node.Node implements it. See
+// rolloutCluster is a Cluster that restarts and scales replica sets. *node.Node implements it. See
 // the corresponding methods of Handle.
-type RolloutCluster interface {
+type rolloutCluster interface {
 	RollingRestart(ctx context.Context, n Name, o RestartOptions) (RolloutInfo, error)
 	CancelRollout(ctx context.Context, n Name) error
 	Scale(ctx context.Context, set Key, count int) ([]Change, error)
@@ -24,7 +24,7 @@ type RolloutCluster interface {
 // RollingRestart restarts the supervisor's children a few at a time and returns when all are
 // available again. It stops at the first failure. If ctx ends first, the restart continues.
 func (h *Handle) RollingRestart(ctx context.Context, o RestartOptions) (RolloutInfo, error) {
-	at, err := extension[RolloutCluster](h)
+	at, err := extension[rolloutCluster](h)
 	if err != nil {
 		return RolloutInfo{}, err
 	}
@@ -34,7 +34,7 @@ func (h *Handle) RollingRestart(ctx context.Context, o RestartOptions) (RolloutI
 // CancelRollout ends the running apply or restart, which fails with a RolloutCancelledError.
 // Unfinished replacements are reverted in the background; completed ones stay.
 func (h *Handle) CancelRollout(ctx context.Context) error {
-	at, err := extension[RolloutCluster](h)
+	at, err := extension[rolloutCluster](h)
 	if err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func (h *Handle) CancelRollout(ctx context.Context) error {
 // Scale sets the count of a replica set and returns when the replicas have started or stopped.
 // During a rollout it fails with a ConflictError.
 func (h *Handle) Scale(ctx context.Context, set ChildID, count int) ([]Change, error) {
-	at, err := extension[RolloutCluster](h)
+	at, err := extension[rolloutCluster](h)
 	if err != nil {
 		return nil, err
 	}

@@ -2,9 +2,9 @@ package supervisor
 
 import "context"
 
-// ScheduleCluster is a Cluster that runs schedules. *node.Node implements it. See the corresponding
+// scheduleCluster is a Cluster that runs schedules. *node.Node implements it. See the corresponding
 // methods of Handle.
-type ScheduleCluster interface {
+type scheduleCluster interface {
 	// Schedules lists the schedules of all supervisors if n is empty.
 	Schedules(ctx context.Context, n Name) ([]ScheduleInfo, error)
 	Schedule(ctx context.Context, k Key) (ScheduleInfo, error)
@@ -13,7 +13,7 @@ type ScheduleCluster interface {
 
 // Schedules lists the supervisor's scheduled children, without their history.
 func (h *Handle) Schedules(ctx context.Context) ([]ScheduleInfo, error) {
-	at, err := extension[ScheduleCluster](h)
+	at, err := extension[scheduleCluster](h)
 	if err != nil {
 		return nil, err
 	}
@@ -22,7 +22,7 @@ func (h *Handle) Schedules(ctx context.Context) ([]ScheduleInfo, error) {
 
 // Schedule returns the state and history of a scheduled child.
 func (h *Handle) Schedule(ctx context.Context, id ChildID) (ScheduleInfo, error) {
-	at, err := extension[ScheduleCluster](h)
+	at, err := extension[scheduleCluster](h)
 	if err != nil {
 		return ScheduleInfo{}, err
 	}
@@ -31,7 +31,7 @@ func (h *Handle) Schedule(ctx context.Context, id ChildID) (ScheduleInfo, error)
 
 // ControlSchedule returns once the action is committed. For ScheduleRun, it returns the run's ID.
 func (h *Handle) ControlSchedule(ctx context.Context, id ChildID, action ScheduleAction) (run uint64, err error) {
-	at, err := extension[ScheduleCluster](h)
+	at, err := extension[scheduleCluster](h)
 	if err != nil {
 		return 0, err
 	}

@@ -1,4 +1,4 @@
-package supervisor_test
+package supervisor
 
 import (
 	"context"
@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/internal/api/notice"
-	"github.com/supnode/supnode/supervisor"
 )
 
 // newAgent is a node that the cluster does not list yet.
@@ -15,8 +14,8 @@ type newAgent struct {
 	notice.Holder
 }
 
-func (*newAgent) Nodes(context.Context) ([]supervisor.NodeInfo, error) {
-	return []supervisor.NodeInfo{{Name: "server"}}, nil
+func (*newAgent) Nodes(context.Context) ([]NodeInfo, error) {
+	return []NodeInfo{{Name: "server"}}, nil
 }
 
 func TestEnsureKnowsTheBehaviorsOfAnAgentThatHasNotRegistered(t *testing.T) {
@@ -24,8 +23,8 @@ func TestEnsureKnowsTheBehaviorsOfAnAgentThatHasNotRegistered(t *testing.T) {
 		warnings := 0
 		agent := &newAgent{Holder: notice.NewHolder(func(string, ...any) { warnings++ })}
 		notice.Of(agent).CheckArgs = func(name string, _ []json.RawMessage) (bool, error) { return name == "billing", nil }
-		child := supervisor.ChildSpec{ID: "invoices", Behavior: behavior, Schedule: &supervisor.Schedule{Cron: "@daily"}}
-		_, err := supervisor.Ensure(t.Context(), agent, supervisor.Options{Name: "app", Children: []supervisor.ChildSpec{child}})
+		child := ChildSpec{ID: "invoices", Behavior: behavior, Schedule: &Schedule{Cron: "@daily"}}
+		_, err := Ensure(t.Context(), agent, Options{Name: "app", Children: []ChildSpec{child}})
 		if err != nil || warnings != want {
 			t.Errorf("%s: Ensure logged %d warnings and returned %v, want %d warnings", behavior, warnings, err, want)
 		}

@@ -4,24 +4,24 @@ import "fmt"
 
 // Maximum name lengths, in bytes.
 const (
-	MaxNodeName       = 63
-	MaxSupervisorName = 128
+	maxNodeName       = 63
+	maxSupervisorName = 128
 	MaxChildID        = 128
 )
 
 // Valid reports whether n matches [a-z0-9-]{1,63}.
 func (n NodeName) Valid() bool {
-	return matches(string(n), MaxNodeName, func(c byte, _ int) bool { return isLower(c) || isDigit(c) || c == '-' })
+	return matches(string(n), maxNodeName, func(c byte, _ int) bool { return isLower(c) || isDigit(c) || c == '-' })
 }
 
 // Wrong returns the error message for an invalid node name.
 func (n NodeName) Wrong() string {
-	return fmt.Sprintf("%q is not a node name: use 1 to %d of a-z, 0-9 and -", string(n), MaxNodeName)
+	return fmt.Sprintf("%q is not a node name: use 1 to %d of a-z, 0-9 and -", string(n), maxNodeName)
 }
 
 // Valid reports whether n matches [A-Za-z0-9_-]{1,128}.
 func (n Name) Valid() bool {
-	return matches(string(n), MaxSupervisorName, func(c byte, _ int) bool { return isWord(c) })
+	return matches(string(n), maxSupervisorName, func(c byte, _ int) bool { return isWord(c) })
 }
 
 // Valid reports whether id matches [A-Za-z0-9_-][A-Za-z0-9_.-]{0,127}.

@@ -7,8 +7,8 @@ import (
 
 // Limits on children with per_node. Every node multiplies their specs.
 const (
-	MaxPerNodeID    = MaxChildID - len("@") - 63 // leaves room for the longest node name
-	MaxPerNodeSets  = 32                         // per manifest
+	maxPerNodeID    = MaxChildID - len("@") - 63 // leaves room for the longest node name
+	maxPerNodeSets  = 32                         // per manifest
 	maxPerNodeBytes = 128 << 10                  // of their specs together
 )
 
@@ -38,9 +38,9 @@ func (v *validator) perNodeSets(at string, s Spec) {
 			v.add(at+"per_node", "per_node requires a top-level supervisor; move the child out of the sub-supervisor")
 		case s.Strategy != "" && s.Strategy != OneForOne:
 			v.add(at+"per_node", "per_node requires strategy one_for_one; this supervisor is %s", s.Strategy)
-		case sets > MaxPerNodeSets || size > maxPerNodeBytes:
+		case sets > maxPerNodeSets || size > maxPerNodeBytes:
 			v.add(at+"per_node", "a manifest may have %d per-node children with %s of specs in total; split it",
-				MaxPerNodeSets, Size(maxPerNodeBytes))
+				maxPerNodeSets, Size(maxPerNodeBytes))
 			return
 		default:
 			v.perNode(at, c.unflattened())
@@ -49,8 +49,8 @@ func (v *validator) perNodeSets(at string, s Spec) {
 }
 
 func (v *validator) perNode(at string, c ChildSpec) {
-	if len(c.ID) > MaxPerNodeID {
-		v.add(at+"id", "the ID of a per-node child must be at most %d bytes, because @NODE is appended", MaxPerNodeID)
+	if len(c.ID) > maxPerNodeID {
+		v.add(at+"id", "the ID of a per-node child must be at most %d bytes, because @NODE is appended", maxPerNodeID)
 	}
 	for _, rule := range []struct {
 		broken     bool

@@ -9,18 +9,17 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/supnode/supnode/internal/api/phrase"
 )
 
 // Limits of ChildSpec.Publish and ChildSpec.Labels.
 const (
-	MaxPublished      = 16 // ports per child
+	maxPublished      = 16 // ports per child
 	maxPublishedNodes = 1000
 	maxLabels         = 32
 	maxLabelBytes     = 256 // of a name or a value
 )
-
-// PublishForms describes the JSON forms of Publish.
-const PublishForms = `use a port, "IP:PORT", an object with listen and optionally port, nodes and proxy_protocol, or a list of these`
 
 // Publish lists the stable ports of a command or replica set. In JSON, a list of one may be written
 // as its element, and an element as its listen address.
@@ -81,7 +80,7 @@ func (p *Publish) UnmarshalJSON(b []byte) error {
 		d := json.NewDecoder(bytes.NewReader(item))
 		d.DisallowUnknownFields()
 		if d.Decode(into) != nil {
-			return fmt.Errorf("invalid publish %.100s: %s", item, PublishForms)
+			return fmt.Errorf("invalid publish %.100s: %s", item, phrase.PublishForms)
 		}
 		*p = append(*p, port)
 	}
@@ -126,8 +125,8 @@ func (v *validator) publish(at string, c ChildSpec) {
 	case c.Behavior != ExecBehavior || c.Schedule != nil || c.IsJob():
 		v.add(at+"publish", "only commands that run continuously can publish a port")
 		return
-	case len(c.Publish) > MaxPublished:
-		v.add(at+"publish", "%d ports exceed the limit of %d", len(c.Publish), MaxPublished)
+	case len(c.Publish) > maxPublished:
+		v.add(at+"publish", "%d ports exceed the limit of %d", len(c.Publish), maxPublished)
 		return
 	case v.copies > 1:
 		v.add(at+"publish", "an enclosing sub-supervisor has a count; set count on this child instead")

@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/supnode/supnode/internal/api/phrase"
 )
 
 func publishingSpec(children string) (Spec, []FieldError, error) {
@@ -29,7 +31,7 @@ func TestPublishForms(t *testing.T) {
 		}
 	}
 	for _, form := range []string{`true`, `1.5`, `{"listen":80,"node":"n1"}`, `[[80]]`} {
-		if _, _, err := publishingSpec(`{` + webFields + `,"publish":` + form + `}`); err == nil || !strings.Contains(err.Error(), PublishForms) {
+		if _, _, err := publishingSpec(`{` + webFields + `,"publish":` + form + `}`); err == nil || !strings.Contains(err.Error(), phrase.PublishForms) {
 			t.Errorf("%s: got %v", form, err)
 		}
 	}

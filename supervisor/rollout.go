@@ -9,7 +9,7 @@ import (
 
 // Limits on ChildSpec.After and Update.MinHealthyTime.
 const (
-	MaxAfter          = 64
+	maxAfter          = 64
 	MaxMinHealthyTime = Duration(24 * time.Hour)
 )
 
@@ -90,8 +90,8 @@ func (v *validator) rollout(at string, c ChildSpec) {
 	if u := c.Update; u != nil && u.Monitor != nil && (*u.Monitor < 0 || *u.Monitor > MaxMinHealthyTime) {
 		v.add(at+"update.monitor", "%s is not between 0s and %s", *u.Monitor, MaxMinHealthyTime)
 	}
-	if len(c.After) > MaxAfter {
-		v.add(at+"after", "%d dependencies exceed the limit of %d", len(c.After), MaxAfter)
+	if len(c.After) > maxAfter {
+		v.add(at+"after", "%d dependencies exceed the limit of %d", len(c.After), maxAfter)
 	}
 	if i := slices.Index(c.After, c.ManifestID()); i >= 0 && c.ID != "" {
 		v.add(fmt.Sprintf("%safter[%d]", at, i),

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/supnode/supnode/internal/api/phrase"
 )
 
 // Limits of a Route.
@@ -24,9 +26,6 @@ const (
 	TLSACME = "acme" // the cluster obtains a certificate for each host
 	TLSOff  = "off"  // plain HTTP
 )
-
-// RouteForms describes the JSON forms of Route.
-const RouteForms = "use a host name, or an object with a list of hosts and optionally path, port, tls, nodes, redirect_from, response_timeout and sticky"
 
 // Route sends the HTTP requests for host names to a command or replica set (docs/guides/https.md). In
 // JSON, a route with one host and no other field may be written as that host.
@@ -54,7 +53,7 @@ func (r *Route) UnmarshalJSON(b []byte) error {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
 	if d.Decode((*object)(r)) != nil {
-		return fmt.Errorf("invalid route %.100s: %s", b, RouteForms)
+		return fmt.Errorf("invalid route %.100s: %s", b, phrase.RouteForms)
 	}
 	return nil
 }
@@ -175,9 +174,6 @@ func (v *validator) route(at string, c ChildSpec) {
 		}
 	}
 }
-
-// NoCertificateYet is the entry of RouteInfo.Problems while the first certificate is being obtained.
-const NoCertificateYet = "there is no certificate yet"
 
 // RouteInfo is the status of one host of a route.
 type RouteInfo struct {

@@ -67,9 +67,6 @@ type RunAttempt struct {
 	BackgroundKilled bool       `json:"background_killed,omitempty" doc:"Processes that outlived the command were killed."`
 }
 
-// BackgroundKilled is appended to the exit detail of a failed attempt that left processes behind.
-const BackgroundKilled = "; its background processes were killed"
-
 // ScheduleInfo is the state of a scheduled child.
 type ScheduleInfo struct {
 	Supervisor  Name       `json:"supervisor"`

@@ -41,9 +41,9 @@ const (
 
 // Limits on a Schedule.
 const (
-	MaxRetries    = 10
-	MaxJitter     = Duration(24 * time.Hour)
-	MaxRunTimeout = Duration(366 * 24 * time.Hour)
+	maxRetries    = 10
+	maxJitter     = Duration(24 * time.Hour)
+	maxRunTimeout = Duration(366 * 24 * time.Hour)
 )
 
 // normalized clears explicit defaults, so that writing them out is not a change.
@@ -183,13 +183,13 @@ func (v *validator) schedule(at string, c ChildSpec) {
 	}{
 		{s.Missed != "" && s.Missed != MissedSkip, "schedule.missed", "use once or skip"},
 		{s.Overlap != "" && s.Overlap != OverlapWait, "schedule.overlap", "use skip or wait"},
-		{s.Timeout < 0 || s.Timeout > MaxRunTimeout, "schedule.timeout", "use a positive duration of at most a year"},
-		{s.Jitter < 0 || s.Jitter > MaxJitter, "schedule.jitter", "use a positive duration of at most 24h"},
+		{s.Timeout < 0 || s.Timeout > maxRunTimeout, "schedule.timeout", "use a positive duration of at most a year"},
+		{s.Jitter < 0 || s.Jitter > maxJitter, "schedule.jitter", "use a positive duration of at most 24h"},
 		{
-			s.StartDeadline != 0 && s.StartDeadline < Of(time.Second) || s.StartDeadline > MaxRunTimeout,
+			s.StartDeadline != 0 && s.StartDeadline < Of(time.Second) || s.StartDeadline > maxRunTimeout,
 			"schedule.start_deadline", "use a duration between 1s and a year",
 		},
-		{s.Retries < 0 || s.Retries > MaxRetries, "schedule.retries", "must be between 0 and 10"},
+		{s.Retries < 0 || s.Retries > maxRetries, "schedule.retries", "must be between 0 and 10"},
 		{c.Restart != "", "restart", "a scheduled child is not restarted; use schedule.retries instead"},
 		{c.Significant, "significant", "a scheduled child cannot be significant"},
 		{c.SurvivesDisconnect(), "on_disconnect", "keep cannot be combined with schedule"},

@@ -12,8 +12,8 @@ import (
 // Limits on secrets.
 const (
 	MaxSecret         = 64 << 10 // bytes of a value
-	MaxSecretName     = 128      // bytes of a secret's name, and of the variable that receives it
-	MaxSecretsOfChild = 64       // entries of ChildSpec.Secrets
+	maxSecretName     = 128      // bytes of a secret's name, and of the variable that receives it
+	maxSecretsOfChild = 64       // entries of ChildSpec.Secrets
 )
 
 // SecretValue is the value of a secret. It is redacted when formatted or encoded as JSON, so that
@@ -48,13 +48,13 @@ func (e *SecretNotFoundError) Error() string { return fmt.Sprintf("secret %q doe
 
 // WrongSecretName explains why name is not valid for a secret, or returns "".
 func WrongSecretName(name string) string {
-	if len(name) <= MaxSecretName && ChildID(name).Valid() {
+	if len(name) <= maxSecretName && ChildID(name).Valid() {
 		return ""
 	}
 	// The name is not quoted, because it may be a value that was written in its place.
 	return fmt.Sprintf(
 		"invalid secret name; use 1 to %d letters, digits, _, - and non-leading dots, and store the value with `supnode secrets put NAME`",
-		MaxSecretName)
+		maxSecretName)
 }
 
 // SecretNames returns the sorted names of the secrets that the child, or any spec nested in it,
@@ -84,15 +84,15 @@ func (v *validator) secrets(at string, c ChildSpec) {
 	if len(c.Secrets) == 0 {
 		return
 	}
-	if len(c.Secrets) > MaxSecretsOfChild {
-		v.add(at+"secrets", "too many secrets: %d (the limit is %d)", len(c.Secrets), MaxSecretsOfChild)
+	if len(c.Secrets) > maxSecretsOfChild {
+		v.add(at+"secrets", "too many secrets: %d (the limit is %d)", len(c.Secrets), maxSecretsOfChild)
 		return
 	}
 	env, _ := c.command().object()["env"].(map[string]any)
 	for _, variable := range sortedKeys(c.Secrets) {
 		at, wrongName := at+"secrets."+variable, WrongSecretName(c.Secrets[variable])
 		switch {
-		case !validLabel(variable, MaxSecretName) || strings.Contains(variable, "="):
+		case !validLabel(variable, maxSecretName) || strings.Contains(variable, "="):
 			v.add(strings.TrimSuffix(at, "."+variable), "%.140q is not a valid variable name", variable)
 		case strings.HasPrefix(variable, "SUPNODE_") || variable == "PORT" && c.HasPort():
 			v.add(at, "%s is reserved: it is set by the node", variable)
@@ -108,13 +108,13 @@ var argSecretName = regexp.MustCompile(`^\w+$`)
 
 // argSecrets validates the field arg_secrets.
 func (o *object) argSecrets(secrets map[string]string) {
-	if len(secrets) > MaxSecretsOfChild {
-		o.wrong("arg_secrets", "too many secrets: %d (the limit is %d)", len(secrets), MaxSecretsOfChild)
+	if len(secrets) > maxSecretsOfChild {
+		o.wrong("arg_secrets", "too many secrets: %d (the limit is %d)", len(secrets), maxSecretsOfChild)
 		return
 	}
 	for _, name := range sortedKeys(secrets) {
-		if len(name) > MaxSecretName || !argSecretName.MatchString(name) {
-			o.wrong("arg_secrets", "%.140q is not a valid name; use 1 to %d letters, digits and _", name, MaxSecretName)
+		if len(name) > maxSecretName || !argSecretName.MatchString(name) {
+			o.wrong("arg_secrets", "%.140q is not a valid name; use 1 to %d letters, digits and _", name, maxSecretName)
 		} else if why := WrongSecretName(secrets[name]); why != "" {
 			o.wrong("arg_secrets."+name, "%s", why)
 		}

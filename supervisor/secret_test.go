@@ -53,7 +53,7 @@ func TestValidateFiles(t *testing.T) {
 		`"files": {"a": {"from": "./a"}}`:                                              `files.a.from: "./a" is not a digest`,
 		`"files": {"a": {"secret": "a b"}}`:                                            "files.a.secret: invalid secret name",
 		`"files": {"a": {"content": "", "mode": "4755"}}`:                              `files.a.mode: "4755" is not a valid mode`,
-		`"files": {"a": {"content": "` + strings.Repeat("x", MaxFileContent+1) + `"}}`: "files: the contents add up to 16385 bytes",
+		`"files": {"a": {"content": "` + strings.Repeat("x", maxFileContent+1) + `"}}`: "files: the contents add up to 16385 bytes",
 	} {
 		if got := firstError(t, fields); !strings.HasPrefix(got, want) || want == "" && got != "" {
 			t.Errorf("validating %.80s: got the error %q, want %q", fields, got, want)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"github.com/supnode/supnode/internal/api/phrase"
 	"github.com/supnode/supnode/internal/manifest/selectorkind"
 )
 
@@ -82,10 +83,6 @@ func (s Selector) String() string {
 	return string(s.Kind)
 }
 
-// SelectorForms describes the selector syntax, for use in error messages.
-const SelectorForms = `a selector is "local_first", "round_robin", "least_loaded", "random", "spread", {"node": NAME}, ` +
-	`{"node": NAME, "fallback": "least_loaded"} or {"custom": NAME}`
-
 // UnmarshalJSON implements json.Unmarshaler; it refuses unknown fields and kinds.
 func (s *Selector) UnmarshalJSON(b []byte) error {
 	if len(b) > 0 && b[0] == '"' {
@@ -97,13 +94,13 @@ func (s *Selector) UnmarshalJSON(b []byte) error {
 			*s = Selector{Kind: k}
 			return nil
 		}
-		return fmt.Errorf("unknown selector %q: %s", k, SelectorForms)
+		return fmt.Errorf("unknown selector %q: %s", k, phrase.SelectorForms)
 	}
 	var o selectorObject
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&o); err != nil {
-		return fmt.Errorf("invalid selector %s: %s", b, SelectorForms)
+		return fmt.Errorf("invalid selector %s: %s", b, phrase.SelectorForms)
 	}
 	switch {
 	case o.Node != "" && o.Custom == "":
@@ -111,7 +108,7 @@ func (s *Selector) UnmarshalJSON(b []byte) error {
 	case o.Custom != "" && o.Node == "" && o.Fallback == "":
 		*s = Selector{Kind: SelectCustom, Custom: o.Custom}
 	default:
-		return fmt.Errorf("invalid selector %s: %s", b, SelectorForms)
+		return fmt.Errorf("invalid selector %s: %s", b, phrase.SelectorForms)
 	}
 	return nil
 }

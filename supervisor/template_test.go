@@ -36,7 +36,7 @@ func TestTemplateWithoutArgs(t *testing.T) {
 }
 
 func TestArgsAreBoundedWhateverBehavior(t *testing.T) {
-	many := ChildSpec{}.Make("c", make([][]byte, MaxArgs+1))
+	many := ChildSpec{}.Make("c", make([][]byte, maxArgs+1))
 	large := ChildSpec{}.Make("c", [][]byte{[]byte(`"` + strings.Repeat("x", MaxArgBytes) + `"`)})
 	junk := ChildSpec{}.Make("c", [][]byte{[]byte(`{`)})
 	for want, c := range map[string]ChildSpec{"too many": many, "bytes": large, "not JSON": junk} {

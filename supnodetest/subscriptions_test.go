@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
 	"github.com/supnode/supnode/test/expect"
@@ -14,7 +14,7 @@ import (
 func TestEverySubscriptionOfAnAgentGetsItsEvents(t *testing.T) {
 	t.Parallel()
 	supnodetest.VirtualTime(t, func(t *testing.T) {
-		const subscriptions = 10 * node.MaxWatchers
+		const subscriptions = 10 * backend.MaxWatchers
 		c := supnodetest.Start(t, 3, supnodetest.Agents(1))
 		n := c.Node("a1")
 		var told atomic.Int64

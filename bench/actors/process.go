@@ -20,6 +20,7 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -208,17 +209,17 @@ func (p *process) do(ctx context.Context, r request) (a answer, err error) {
 	began := time.Now()
 	switch {
 	case r.Start != nil:
-		_, err = p.node.Do(ctx, fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: r.Start.spec(r.Start.N), Home: p.node.Name()}}, "")
+		_, err = backend.Of(p.node).Do(ctx, fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: r.Start.spec(r.Start.N), Home: p.node.Name()}}, "")
 		a.For = time.Since(began)
 	case r.Apply != nil:
 		s := r.Apply.spec(r.Apply.N)
 		for i := range s.Children {
 			s.Children[i].ShutdownTimeout = new(sup.Duration(time.Minute))
 		}
-		_, err = p.node.Do(ctx, fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: s, Home: p.node.Name()}}, "")
+		_, err = backend.Of(p.node).Do(ctx, fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: s, Home: p.node.Name()}}, "")
 		a.For = time.Since(began)
 	case r.Stop != "":
-		_, err = p.node.Do(ctx, fsm.Command{StopSupervisor: &fsm.StopSupervisor{Name: r.Stop}}, "")
+		_, err = backend.Of(p.node).Do(ctx, fsm.Command{StopSupervisor: &fsm.StopSupervisor{Name: r.Stop}}, "")
 		a.For = time.Since(began)
 	case r.Load != nil:
 		a, err = p.load(ctx, r.Load)
@@ -280,7 +281,7 @@ func (p *process) load(ctx context.Context, l *load) (a answer, err error) {
 		callers.Go(func() {
 			for i := c; i < l.N; i += l.Callers {
 				spec, before := l.child(i), time.Now()
-				if _, errs[c] = p.node.Do(ctx, fsm.Command{StartChild: &fsm.StartChild{Supervisor: l.Name, Spec: &spec}}, ""); errs[c] != nil {
+				if _, errs[c] = backend.Of(p.node).Do(ctx, fsm.Command{StartChild: &fsm.StartChild{Supervisor: l.Name, Spec: &spec}}, ""); errs[c] != nil {
 					return
 				}
 				took[c] = append(took[c], time.Since(before))

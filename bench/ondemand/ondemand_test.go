@@ -14,6 +14,7 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/bench/report"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
@@ -92,7 +93,7 @@ func BenchmarkOnDemand(b *testing.B) {
 		c.Wait("idle keys are passive", func() bool {
 			running := 0
 			for _, name := range c.Names() {
-				running += c.Node(name).Actors().Stats().Actors
+				running += backend.Of(c.Node(name)).Actors().Stats().Actors
 			}
 			return running == *active
 		})

@@ -14,7 +14,7 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/actor/actortest"
-	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
 )
 
@@ -62,11 +62,11 @@ func TestNoTaskIsLost(t *testing.T) {
 		var accepted []int
 		for i := range 150 {
 			if i%50 == 25 {
-				a, err := c.Node(at).Read(t.Context(), node.Query{Kind: node.QueryChild, Supervisor: "scheduler", Child: "main"})
+				child, err := c.Node(at).Child(t.Context(), supervisor.Key{Supervisor: "scheduler", Child: "main"})
 				if err != nil {
 					t.Fatal(err)
 				}
-				lost := a.Child.Node
+				lost := child.Node
 				for _, n := range c.Names() {
 					if n != lost {
 						at = n

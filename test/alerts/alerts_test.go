@@ -14,6 +14,7 @@ import (
 	"github.com/supnode/supnode"
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/testenv/testcluster"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/rpc"
@@ -154,6 +155,6 @@ func TestSlowCommitAlert(t *testing.T) {
 // terminate asks for a child's removal without waiting for it to stop.
 func terminate(t *testing.T, n *node.Node, k sup.Key) {
 	t.Helper()
-	_, err := n.DoCommitted(t.Context(), fsm.Command{TerminateChild: &fsm.TerminateChild{Key: k}}, "")
+	_, err := backend.Of(n).DoCommitted(t.Context(), fsm.Command{TerminateChild: &fsm.TerminateChild{Key: k}}, "")
 	expect.NoError(t, err)
 }

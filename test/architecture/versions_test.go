@@ -14,7 +14,7 @@ func TestVersionsAreComparedByFeature(t *testing.T) {
 	all, fset := sources(t)
 	comparison := regexp.MustCompile(`^([\w.]+\.)?([vV]ersion|[rR]eads|Level|Latest|needs)(\(\))? [<>]=? ([1-9]|min[A-Z]\w*)$`)
 	for _, s := range all {
-		if top, _, _ := strings.Cut(s.pkg, "/"); s.test || !slices.Contains([]string{"fsm", "node", "rpc", "lease", "admin", "cli", "internal"}, top) {
+		if top, _, _ := strings.Cut(s.pkg, "/"); s.test || inTree(s.pkg, "node/internal/sim") || !slices.Contains([]string{"fsm", "node", "rpc", "admin", "cli", "internal"}, top) {
 			continue
 		}
 		for n := range ast.Preorder(s.file) {

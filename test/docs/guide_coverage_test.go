@@ -111,7 +111,7 @@ var otherExamples = map[string]map[string]string{
 		"servers replace": "TestStatefulSet",
 	},
 	"local-node.md": {
-		"identity.Adopt": "TestLocalNodeOpensCopyWithoutAdoptingIt",
+		"node.Adopt": "TestLocalNodeOpensCopyWithoutAdoptingIt",
 	},
 	"https.md": {"proxy_protocol: [": "needs a balancer; TestYAMLExamplesAreValid checks its keys, and package httpproxy tests the protocol"},
 	"publish.md": {

@@ -17,6 +17,7 @@ import (
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
@@ -275,7 +276,7 @@ func TestGeneratedSecretIsEncryptedAndReused(t *testing.T) {
 	c := startKeyed(t, 3, 0)
 	generate := func(owner sup.Name, value string, dryRun bool) string {
 		put := &fsm.PutSecret{Owner: owner, Value: []byte(value), DryRun: dryRun}
-		return must(c.Node("n2").Do(t.Context(), fsm.Command{PutSecret: put}, "")).Secret
+		return must(backend.Of(c.Node("n2")).Do(t.Context(), fsm.Command{PutSecret: put}, "")).Secret
 	}
 	pending := generate("app", secondValue, true)
 	name := generate("app", secondValue, false)

@@ -40,14 +40,14 @@ func (c *command) events() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			since, err := eventCursor(cmd.Context(), cl.HTTP(), from)
+			since, err := eventCursor(cmd.Context(), httpclient.Of(cl), from)
 			if err != nil {
 				return err
 			}
 			if follow {
 				return c.followEvents(cmd.Context(), cl, since, path)
 			}
-			return c.printEvents(cmd.Context(), cl.HTTP(), since, path)
+			return c.printEvents(cmd.Context(), httpclient.Of(cl), since, path)
 		},
 	}
 	cmd.Flags().StringVar(&from, "since", "0", "only events after this event ID, age (such as 1h) or RFC 3339 time")
@@ -113,7 +113,7 @@ func (c *command) followEvents(ctx context.Context, cl *api.Client, since uint64
 	lines := eventline.New(c.Out)
 	if path != "" {
 		// The node filters the history. If it cannot, the stream has the same events, or explains the failure.
-		_, err := c.printPages(ctx, cl.HTTP(), lines, url.Values{"path": {path}, "consistency": {"stale"}}, &since, path)
+		_, err := c.printPages(ctx, httpclient.Of(cl), lines, url.Values{"path": {path}, "consistency": {"stale"}}, &since, path)
 		if errors.As(err, &unprintable{}) {
 			return err
 		}

@@ -22,7 +22,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/supnode/supnode/admin"
 	"github.com/supnode/supnode/cli/internal/eventline"
 	"github.com/supnode/supnode/cli/internal/lookup"
 	"github.com/supnode/supnode/cli/internal/session"
@@ -114,8 +113,8 @@ type forwarder struct {
 
 // run accepts connections until ctx is done.
 func (f *forwarder) run(ctx context.Context, listen string) (err error) {
-	if f.wait <= 0 || f.wait > admin.MaxTimeout {
-		return session.Usagef("--timeout %s: must be positive and at most %s", f.wait, admin.MaxTimeout)
+	if f.wait <= 0 || f.wait > httpclient.MaxTimeout {
+		return session.Usagef("--timeout %s: must be positive and at most %s", f.wait, httpclient.MaxTimeout)
 	}
 	if f.drain < 0 {
 		return session.Usagef("--drain-timeout %s: must not be negative", f.drain)
@@ -248,7 +247,7 @@ func (f *forwarder) dial(ctx context.Context, entry *httpclient.Client) (mux.Ups
 		return func(ctx context.Context, conn net.Conn) { mux.Pipe(ctx, conn, stream) }, err
 	}
 	// An older node needs one tunnel per connection.
-	through, err := f.upgrade(ctx, entry, admin.TunnelProtocol)
+	through, err := f.upgrade(ctx, entry, httpclient.TunnelProtocol)
 	return func(ctx context.Context, conn net.Conn) {
 		defer context.AfterFunc(ctx, func() { through.Close() })()
 		_ = tunnel.Carry(conn, through) // both peers see a failure as a reset

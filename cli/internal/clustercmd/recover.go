@@ -9,13 +9,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/supnode/supnode/cli/internal/session"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/textutil"
-	"github.com/supnode/supnode/node"
+	_ "github.com/supnode/supnode/node" // sets backend.PrepareRecovery
 	"github.com/supnode/supnode/supervisor"
 )
 
 func (c *command) raftRecover() *cobra.Command {
-	var o node.RecoveryOptions
+	var o backend.RecoveryOptions
 	var lost []string
 	var name string
 	var yes bool
@@ -53,24 +54,25 @@ func (c *command) raftRecover() *cobra.Command {
 				}
 				o.From, o.Backup = "standard input", c.In
 			}
-			r, err := node.PrepareRecovery(cmd.Context(), o)
+			r, err := backend.PrepareRecovery(cmd.Context(), o)
 			if err != nil {
 				return err
 			}
 			defer r.Close()
-			c.printRecoveryPlan(r, o.From)
+			plan := r.Plan()
+			c.printRecoveryPlan(plan, o.From)
 			if o.Before != 0 {
 				fmt.Fprintf(c.Out, "Entry %d and all later entries will be discarded, even if they were acknowledged.\n", o.Before)
 			}
 			if o.Salvage {
 				fmt.Fprint(c.Out, "Supervisors will be rebuilt from their specs and checkpoints. All nodes must run this version.\n")
 			}
-			for _, loss := range r.Losses {
+			for _, loss := range plan.Losses {
 				fmt.Fprintf(c.Out, "  %s\n", loss)
 			}
-			if r.Tokens != nil {
+			if plan.Tokens != nil {
 				fmt.Fprintf(c.Out,
-					"The cluster keeps the API tokens %q.\nWarning: later revocations are lost. Revoke those tokens again.\n", r.Tokens)
+					"The cluster keeps the API tokens %q.\nWarning: later revocations are lost. Revoke those tokens again.\n", plan.Tokens)
 			}
 			if o.From != "" && !cmd.Flags().Changed("above-token") {
 				fmt.Fprint(c.Out,
@@ -84,7 +86,7 @@ func (c *command) raftRecover() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(c.Out, "%s is the only server of the new cluster %s. Start it with its existing config file.\n", r.Node, r.Cluster)
+			fmt.Fprintf(c.Out, "%s is the only server of the new cluster %s. Start it with its existing config file.\n", plan.Node, plan.Cluster)
 			if missing := r.MissingBundles(); len(missing) > 0 {
 				fmt.Fprintf(c.Out,
 					"These bundles are missing. Copy them from another server before you empty its data_dir, or upload them again:\n  %s\n",
@@ -93,10 +95,10 @@ func (c *command) raftRecover() *cobra.Command {
 			if kept != "" {
 				fmt.Fprintf(c.Out, "The previous log was moved to %s; delete it once the cluster is healthy.\n", kept)
 			}
-			if len(r.Lost) > 0 {
+			if len(plan.Lost) > 0 {
 				fmt.Fprintf(c.Out,
 					"Then, for each of %s: start it with an empty data_dir, and run `supnode servers replace NAME`.\n",
-					nodeList(r.Lost))
+					nodeList(plan.Lost))
 			}
 			return nil
 		},
@@ -112,7 +114,7 @@ func (c *command) raftRecover() *cobra.Command {
 }
 
 // printRecoveryPlan describes the recovery and the data it may lose.
-func (c *command) printRecoveryPlan(r *node.Recovery, from string) {
+func (c *command) printRecoveryPlan(r backend.RecoveryPlan, from string) {
 	what := fmt.Sprintf("The log of %s", r.Node)
 	if from != "" {
 		what = "The snapshot"

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/host/fileperm"
 	"github.com/supnode/supnode/internal/manifest/yamlfile"
 	"github.com/supnode/supnode/internal/textutil"
@@ -353,7 +354,7 @@ func (l *loader) exec() {
 		}}
 	l.out.Node.Exec.DisableConsole = in.DisableConsole
 	l.out.Node.Exec.MemoryReserve = l.memoryReserve(in.MemoryReserve)
-	if err := node.CheckDenyEnv(in.DenyEnv); err != nil {
+	if err := backend.CheckDenyEnv(in.DenyEnv); err != nil {
 		l.errorf("exec.deny_env", "%s", err)
 	}
 	switch {

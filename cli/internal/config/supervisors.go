@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/supnode/supnode/admin"
+	"github.com/supnode/supnode/internal/api/backend"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -18,7 +18,7 @@ func (l *loader) supervisors() {
 	names := map[sup.Name]bool{}
 	for i, decoded := range l.in.Supervisors {
 		at := fmt.Sprintf("supervisors[%d]", i)
-		m, wrong := admin.ParseManifest(file.Supervisors[i])
+		m, wrong := backend.ParseManifest(file.Supervisors[i])
 		switch errs := l.file.Locate(at, wrong); {
 		case len(errs) == 0:
 		case !slices.Contains(l.undecodedManifests, at) && len(decoded.WithDefaults().Validate()) == 0:

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/admin"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/manifest/yamlfile"
 )
 
@@ -23,7 +23,7 @@ func TestManifestsGetTheErrorsOfAnApply(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, want := admin.ParseManifest(file.JSON())
+		_, want := backend.ParseManifest(file.JSON())
 		_, err = parseWithManifest(t, manifest)
 		got, _ := errors.AsType[yamlfile.Errors](err)
 		if len(got) != len(want) || len(want) == 0 {

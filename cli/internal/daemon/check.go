@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/supnode/supnode/admin"
 	"github.com/supnode/supnode/cli/internal/config"
+	"github.com/supnode/supnode/internal/api/httpserver"
 	"github.com/supnode/supnode/internal/host/loopback"
 	"github.com/supnode/supnode/internal/host/reload"
 	"github.com/supnode/supnode/rpc"
@@ -65,7 +65,7 @@ func certificates(cfg *config.Config) (all []reload.Certificate, err error) {
 		}
 	}
 	if f := cfg.Admin.TLS; f != nil {
-		served, err := admin.ReadCertificates(f.Cert, f.Key)
+		served, err := httpserver.ReadCertificates(f.Cert, f.Key)
 		if err != nil {
 			return nil, err
 		}

@@ -19,8 +19,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/supnode/supnode/admin"
 	"github.com/supnode/supnode/cli/internal/config"
+	"github.com/supnode/supnode/internal/api/httpserver"
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/internal/format"
 	"github.com/supnode/supnode/internal/host/crash"
@@ -193,7 +193,7 @@ func checkAdminListeners(running takeover, a config.Admin) error {
 	if _, err := os.Lstat(a.Socket); a.Socket == "" || a.Socket == running.AdminSocket && err == nil {
 		return nil
 	}
-	server, err := admin.Listen("", "", "", nil)
+	server, err := httpserver.Listen(new(inplace.Gate), nil, "", "", "", nil)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/admin"
+	"github.com/supnode/supnode/internal/api/httpclient"
 )
 
 const (
@@ -43,7 +44,7 @@ func (g *startupGate) waiting(reasons ...string) http.Handler {
 		case <-g.started:
 			g.handler.ServeHTTP(w, r)
 			return
-		case <-time.After(min(wait, admin.MaxTimeout)):
+		case <-time.After(min(wait, httpclient.MaxTimeout)):
 		case <-r.Context().Done():
 		}
 		starting.ServeHTTP(w, r)

@@ -11,11 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/supnode/supnode/admin"
 	"github.com/supnode/supnode/cli/internal/compose"
 	"github.com/supnode/supnode/cli/internal/compose/grouping"
 	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/session"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/internal/manifest/yamlfile"
 )
@@ -155,7 +155,7 @@ func (f *applied) convert() (err error) {
 		return fmt.Errorf("%s: %w", f.File, err)
 	}
 	f.sources = slices.Concat(f.sources, p.Bundles, p.archives)
-	if _, wrong := admin.ParseManifest(f.manifest.body()); len(wrong) > 0 {
+	if _, wrong := backend.ParseManifest(f.manifest.body()); len(wrong) > 0 {
 		return f.manifest.locate(wrong)
 	}
 	return nil

@@ -3,8 +3,8 @@ package deploycmd
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/supnode/supnode/admin"
 	"github.com/supnode/supnode/cli/internal/session"
+	"github.com/supnode/supnode/internal/api/backend"
 )
 
 func (c *command) schema() *cobra.Command {
@@ -14,7 +14,7 @@ func (c *command) schema() *cobra.Command {
 			"the YAML language server, save it and start the manifest with:\n\n" +
 			"  # yaml-language-server: $schema=manifest.schema.json",
 		RunE: func(*cobra.Command, []string) error {
-			schema, err := admin.ManifestSchema()
+			schema, err := backend.ManifestSchema()
 			if err != nil {
 				return err
 			}

@@ -8,7 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/supnode/supnode/admin"
+	_ "github.com/supnode/supnode/admin" // sets backend.ParseManifest and ManifestSchema
+	"github.com/supnode/supnode/internal/api/backend"
+	"github.com/supnode/supnode/internal/api/httpclient"
 	"github.com/supnode/supnode/internal/manifest/warning"
 	"github.com/supnode/supnode/internal/manifest/yamlfile"
 	"github.com/supnode/supnode/supervisor"
@@ -54,18 +56,19 @@ func (c *command) validateAll(files []applied, strict bool) error {
 	failed := false
 	for i, f := range files {
 		body := f.manifest.body()
-		if len(body) > admin.MaxBody {
+		if len(body) > httpclient.MaxBody {
 			wrong = append(wrong, f.manifest.locate([]supervisor.FieldError{
-				{Location: "body", Message: fmt.Sprintf("the manifest exceeds %d bytes as JSON", admin.MaxBody)},
+				{Location: "body", Message: fmt.Sprintf("the manifest exceeds %d bytes as JSON", httpclient.MaxBody)},
 			})...)
 			continue
 		}
-		spec, fields := admin.ParseManifest(body)
+		spec, fields := backend.ParseManifest(body)
 		if len(fields) > 0 {
 			wrong = append(wrong, f.manifest.locate(fields)...)
 			continue
 		}
-		f.Warnings = slices.Concat(f.projectWarnings(), admin.ManifestWarnings(spec, time.Now()),
+		warnings, _ := warning.Split(warning.Of(&spec, new(spec.WithDefaults()), time.Now()))
+		f.Warnings = slices.Concat(f.projectWarnings(), warnings,
 			f.certainRefusals(), f.likelyRefusals(files[:i]))
 		c.warn(&f, nil)
 		failed = failed || strict && f.failsStrict()
@@ -96,6 +99,6 @@ func (f applied) failsStrict() bool {
 			return true
 		}
 	}
-	spec, _ := admin.ParseManifest(f.manifest.body())
+	spec, _ := backend.ParseManifest(f.manifest.body())
 	return len(warning.Strict(&spec, new(spec.WithDefaults()), time.Now())) > 0
 }

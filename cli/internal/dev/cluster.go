@@ -273,7 +273,7 @@ func (c *cluster) run(ctx context.Context) error {
 		cancel()
 		return err
 	}
-	all := typed.HTTP()
+	all := httpclient.Of(typed)
 	following := make(chan struct{})
 	defer func() {
 		cancel()

@@ -94,7 +94,7 @@ func (c *runningCluster) members(ctx context.Context) (members, error) {
 		all[n.Name] = m
 	}
 	var list struct{ Servers []sup.ServerInfo }
-	if err := c.client.HTTP().Get(ctx, &list, nil, "v1", "servers"); err != nil {
+	if err := httpclient.Of(c.client).Get(ctx, &list, nil, "v1", "servers"); err != nil {
 		return nil, err
 	}
 	for _, s := range list.Servers {
@@ -115,7 +115,7 @@ func (c *runningCluster) inspect(ctx context.Context, situation *provision.Situa
 	ctx, cancel := context.WithTimeout(ctx, 2*leaderTimeout)
 	defer cancel()
 	var info sup.ClusterInfo
-	if err := c.client.HTTP().Get(ctx, &info, nil, "v1", "cluster"); err != nil {
+	if err := httpclient.Of(c.client).Get(ctx, &info, nil, "v1", "cluster"); err != nil {
 		return err
 	}
 	situation.Members, situation.Revoked, situation.EventHistory = all, info.Revoked, info.EventHistory
@@ -131,7 +131,7 @@ func (c *runningCluster) inspect(ctx context.Context, situation *provision.Situa
 // expiring returns Situation.Expiring, which is empty if the cluster does not list its problems.
 func (c *runningCluster) expiring(ctx context.Context, all members) map[sup.NodeName]bool {
 	var list struct{ Problems []health.Problem }
-	if err := c.client.HTTP().Get(ctx, &list, nil, "v1", "problems"); err != nil {
+	if err := httpclient.Of(c.client).Get(ctx, &list, nil, "v1", "problems"); err != nil {
 		return nil
 	}
 	expiring := map[sup.NodeName]bool{}
@@ -198,7 +198,7 @@ func (c *runningCluster) promote(ctx context.Context, name sup.NodeName) error {
 	body, _ := json.Marshal(map[string]sup.NodeName{"name": name}) // it is a string
 	return c.await(ctx, joinTimeout, func(members) error {
 		var server sup.ServerInfo
-		answer, err := c.client.HTTP().Do(ctx, httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "servers"}, Body: body})
+		answer, err := httpclient.Of(c.client).Do(ctx, httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "servers"}, Body: body})
 		if err == nil {
 			err = answer.Into(&server)
 		}
@@ -233,6 +233,6 @@ func (c *runningCluster) reload(ctx context.Context, change provision.Change) er
 }
 
 func (c *runningCluster) send(ctx context.Context, method string, path ...string) error {
-	_, err := c.client.HTTP().Do(ctx, httpclient.Request{Method: method, Path: append([]string{"v1"}, path...)})
+	_, err := httpclient.Of(c.client).Do(ctx, httpclient.Request{Method: method, Path: append([]string{"v1"}, path...)})
 	return err
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/eventline"
 	"github.com/supnode/supnode/cli/internal/lookup"
 	"github.com/supnode/supnode/cli/internal/session"
+	"github.com/supnode/supnode/internal/api/phrase"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -84,7 +85,7 @@ func PrintURLs(ctx context.Context, sess *session.Session, top string, manifest 
 		return
 	}
 	var routes []supervisor.RouteInfo
-	pending := func(r supervisor.RouteInfo) bool { return slices.Contains(r.Problems, supervisor.NoCertificateYet) }
+	pending := func(r supervisor.RouteInfo) bool { return slices.Contains(r.Problems, phrase.NoCertificateYet) }
 	wait, cancel := context.WithTimeout(ctx, routeWait)
 	defer cancel()
 	for done := false; !done && poll.Sleep(wait, 100*time.Millisecond); { // the node's table follows the apply

@@ -17,6 +17,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/cli/internal/upload"
 	"github.com/supnode/supnode/internal/api/httpclient"
+	"github.com/supnode/supnode/internal/api/phrase"
 	"github.com/supnode/supnode/internal/manifest/selectorkind"
 	"github.com/supnode/supnode/internal/manifest/yamlfile"
 	"github.com/supnode/supnode/supervisor"
@@ -211,7 +212,7 @@ func (f *childFlags) body(command []string) ([]byte, error) {
 	case strings.HasPrefix(f.selector, "{"):
 		var selector supervisor.Selector
 		if err := json.Unmarshal([]byte(f.selector), &selector); err != nil {
-			return nil, session.Usagef("--selector %s: %s", f.selector, supervisor.SelectorForms)
+			return nil, session.Usagef("--selector %s: %s", f.selector, phrase.SelectorForms)
 		}
 		f.spec["selector"] = selector
 	case f.selector != "":

@@ -58,7 +58,7 @@ type Result[T any] struct {
 
 // Send performs op and records its responses.
 func Send[T any](ctx context.Context, s *Session, op Operation[T]) (r Result[T], err error) {
-	ctx = api.WithResponseHook(ctx, func(ans httpclient.Answer, failed error) {
+	ctx = httpclient.WithResponseHook(ctx, func(ans httpclient.Answer, failed error) {
 		if err = failed; err == nil {
 			r.Pages = append(r.Pages, ans)
 		}

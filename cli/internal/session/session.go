@@ -15,7 +15,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/supnode/supnode/admin"
 	"github.com/supnode/supnode/cli/internal/contexts"
 	"github.com/supnode/supnode/cli/internal/provision"
 	api "github.com/supnode/supnode/client"
@@ -144,13 +143,13 @@ func (s *Session) HTTP() (*httpclient.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return cl.HTTP(), nil
+	return httpclient.Of(cl), nil
 }
 
 // newClient returns a client for the nodes that the flags, the environment or a context name.
 func (s *Session) newClient() (*api.Client, error) {
-	if s.Timeout < 0 || s.Timeout > admin.MaxTimeout {
-		return nil, Usagef("--timeout %s: must be positive and at most %s", s.Timeout, admin.MaxTimeout)
+	if s.Timeout < 0 || s.Timeout > httpclient.MaxTimeout {
+		return nil, Usagef("--timeout %s: must be positive and at most %s", s.Timeout, httpclient.MaxTimeout)
 	}
 	conn, err := s.Connection()
 	if err == nil {
@@ -168,13 +167,13 @@ func (s *Session) newClient() (*api.Client, error) {
 	}
 	cl, err := api.New(api.Config{Addrs: conn.Addrs, Token: conn.Token, TLS: trust, LeaderTimeout: s.Timeout, RetryFor: -1})
 	if err == nil && conn.CAFile != "" {
-		err = cl.HTTP().TrustCA(conn.CAFile)
+		err = httpclient.Of(cl).TrustCA(conn.CAFile)
 	}
 	if err != nil {
 		return nil, Usagef("%w", err)
 	}
-	cl.HTTP().OnKill = s.warnOfKill
-	cl.HTTP().OnLeftovers = s.WarnOfLeftovers
+	httpclient.Of(cl).OnKill = s.warnOfKill
+	httpclient.Of(cl).OnLeftovers = s.WarnOfLeftovers
 	return cl, nil
 }
 

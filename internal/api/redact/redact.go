@@ -15,6 +15,7 @@ import (
 	"reflect"
 	"sync"
 
+	"github.com/supnode/supnode/internal/api/phrase"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -54,7 +55,7 @@ func redact(v reflect.Value) {
 			case tag == "":
 				redact(value)
 			case tag == "mask":
-				value.SetString(sup.ForOperators)
+				value.SetString(phrase.ForOperators)
 			case tag == "panic":
 				value.SetString((&sup.Exit{Reason: sup.ExitNodeDown, Detail: value.String()}).Discreet().Detail)
 			case tag == "exit":

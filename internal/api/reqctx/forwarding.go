@@ -19,6 +19,9 @@ func WithForwarding(ctx context.Context) context.Context {
 // Forwarding reports whether ctx derives from WithForwarding.
 func Forwarding(ctx context.Context) bool { return ctx.Value(forwardingKey{}) != nil }
 
+// DefaultLeaderTimeout is how long a request waits for a leader unless its context says otherwise.
+const DefaultLeaderTimeout = 10 * time.Second
+
 // WithLeaderTimeout sets how long requests made with ctx wait for a leader.
 func WithLeaderTimeout(ctx context.Context, d time.Duration) context.Context {
 	return context.WithValue(ctx, leaderTimeoutKey{}, d)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/node/internal/consensus/membership"
 	sup "github.com/supnode/supnode/supervisor"
@@ -21,7 +22,7 @@ func (c *cluster) startKeepCommand(on sup.NodeName) {
 	c.t.Helper()
 	child := sleeper("db")
 	child.OnDisconnect, child.Selector = sup.DisconnectKeep, sup.OnNode(on)
-	if _, err := c.nodes[on].Do(bounded(c.t, await.Timeout), startSupervisor(child), ""); err != nil {
+	if _, err := backend.Of(c.nodes[on]).Do(bounded(c.t, await.Timeout), startSupervisor(child), ""); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -59,7 +60,7 @@ func TestReplacingServerRequiresRelease(t *testing.T) {
 	started := c.startEmpty(lost)
 	status := func(want sup.Status) func() bool {
 		return func() bool {
-			a, err := n.Read(ctx, node.Query{Kind: node.QueryChild, Supervisor: "pool", Child: "db"})
+			a, err := backend.Of(n).Read(ctx, backend.Query{Kind: backend.QueryChild, Supervisor: "pool", Child: "db"})
 			return err == nil && a.Child.Status == want
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
@@ -21,7 +22,7 @@ func (c *cluster) on(ctx context.Context) map[sup.NodeName]int {
 	c.t.Helper()
 	by := map[sup.NodeName]int{}
 	for _, n := range c.nodes {
-		a, err := n.Read(ctx, node.Query{Kind: node.QueryChildren, Supervisor: "pool"})
+		a, err := backend.Of(n).Read(ctx, backend.Query{Kind: backend.QueryChildren, Supervisor: "pool"})
 		if err != nil {
 			c.t.Fatal(err)
 		}
@@ -37,7 +38,7 @@ func (c *cluster) on(ctx context.Context) map[sup.NodeName]int {
 
 func (c *cluster) member(ctx context.Context, through, name sup.NodeName) sup.NodeInfo {
 	c.t.Helper()
-	a, err := c.nodes[through].Read(ctx, node.Query{Kind: node.QueryNode, Node: name})
+	a, err := backend.Of(c.nodes[through]).Read(ctx, backend.Query{Kind: backend.QueryNode, Node: name})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -46,7 +47,7 @@ func (c *cluster) member(ctx context.Context, through, name sup.NodeName) sup.No
 
 func (c *cluster) do(ctx context.Context, through sup.NodeName, cmd fsm.Command) fsm.Outcome {
 	c.t.Helper()
-	o, err := c.nodes[through].Do(ctx, cmd, "")
+	o, err := backend.Of(c.nodes[through]).Do(ctx, cmd, "")
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -89,7 +90,7 @@ func TestDrainedNodeStaysDrainedUntilItIsUndrained(t *testing.T) {
 		t.Fatal(err)
 	}
 	delete(c.nodes, "a1")
-	a, err := c.nodes["n1"].Read(ctx, node.Query{Kind: node.QueryChild, Supervisor: "pool", Child: "p"})
+	a, err := backend.Of(c.nodes["n1"]).Read(ctx, backend.Query{Kind: backend.QueryChild, Supervisor: "pool", Child: "p"})
 	if err != nil || a.Child.Status != sup.StatusPending && a.Child.Status != sup.StatusRestarting {
 		t.Errorf("the pinned child is %+v, %v", a.Child, err)
 	}
@@ -100,7 +101,7 @@ func TestDrainedNodeStaysDrainedUntilItIsUndrained(t *testing.T) {
 		t.Errorf("started again: %+v", m)
 	}
 	c.do(ctx, "n1", undrain("a1"))
-	dry, err := c.nodes["n2"].Read(ctx, node.Query{Kind: node.QueryRebalance, Limit: 1})
+	dry, err := backend.Of(c.nodes["n2"]).Read(ctx, backend.Query{Kind: backend.QueryRebalance, Limit: 1})
 	if err != nil || len(dry.Moves) != 1 || dry.Moves[0].To != "a1" {
 		t.Errorf("dry: %+v, %v", dry.Moves, err)
 	}
@@ -115,7 +116,7 @@ func TestDrainedNodeStaysDrainedUntilItIsUndrained(t *testing.T) {
 		by := c.on(ctx)
 		return by["a1"] == 2 && by["n1"]+by["n2"]+by["n3"] == 7
 	})
-	in, err := c.nodes["n1"].Read(ctx, node.Query{Kind: node.QuerySupervisor, Supervisor: "pool"})
+	in, err := backend.Of(c.nodes["n1"]).Read(ctx, backend.Query{Kind: backend.QuerySupervisor, Supervisor: "pool"})
 	if err != nil || in.Supervisor.TotalRestarts != 0 || in.Supervisor.RestartsInWindow != 0 {
 		t.Errorf("counted: %+v, %v", in.Supervisor, err)
 	}
@@ -160,7 +161,7 @@ func TestLeaveReportsUnmovedChildren(t *testing.T) {
 	rest := c.nodes[c.leader()]
 	var left *sup.Event
 	await.True(t, "node_left", func() bool {
-		a, err := rest.Read(ctx, node.Query{Kind: node.QueryEvents})
+		a, err := backend.Of(rest).Read(ctx, backend.Query{Kind: backend.QueryEvents})
 		for i := range a.Events {
 			if a.Events[i].Type == sup.EventNodeLeft {
 				left = &a.Events[i]
@@ -231,7 +232,7 @@ func TestRemovedNodeNameIsReusable(t *testing.T) {
 		c.ready()
 		ctx := bounded(t, await.Timeout)
 		forget := func(n sup.NodeName) error {
-			_, err := c.nodes["n1"].Do(ctx, fsm.Command{ForgetNode: &fsm.ForgetNode{Node: n}}, "")
+			_, err := backend.Of(c.nodes["n1"]).Do(ctx, fsm.Command{ForgetNode: &fsm.ForgetNode{Node: n}}, "")
 			return err
 		}
 		for n, want := range map[sup.NodeName]sup.Code{"a1": sup.CodeNodeInUse, "n2": sup.CodeNodeInUse, "a9": sup.CodeNodeNotFound} {
@@ -249,7 +250,7 @@ func TestRemovedNodeNameIsReusable(t *testing.T) {
 		if err := forget("a1"); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.nodes["n2"].Read(ctx, node.Query{Kind: node.QueryNode, Node: "a1"}); code(err) != sup.CodeNodeNotFound {
+		if _, err := backend.Of(c.nodes["n2"]).Read(ctx, backend.Query{Kind: backend.QueryNode, Node: "a1"}); code(err) != sup.CodeNodeNotFound {
 			t.Errorf("a1: %v", err)
 		}
 		c.start("a1") // a different data_dir is accepted only if the name is free

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
@@ -23,7 +24,7 @@ import (
 func (c *cluster) changeWithFailovers(ctx context.Context, change func() error) (kills int) {
 	c.t.Helper()
 	seen := func() string {
-		a, err := c.nodes["a2"].Read(node.WithLeaderTimeout(ctx, 200*time.Millisecond), node.Query{Kind: node.QueryServers})
+		a, err := backend.Of(c.nodes["a2"]).Read(node.WithLeaderTimeout(ctx, 200*time.Millisecond), backend.Query{Kind: backend.QueryServers})
 		if err != nil {
 			return ""
 		}
@@ -95,13 +96,13 @@ func TestWipedServerFindsUnlistedLeader(t *testing.T) {
 func TestLeaderDiesAtEveryMembershipStep(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	t.Parallel()
-	c := newCluster(t, 3, 2, func(cfg *node.Config) { cfg.LeaseTTL = min(3*cfg.LeaseTTL, node.MaxLeaseTTL) }) // two leaders in a row may fail before a lease is renewed
+	c := newCluster(t, 3, 2, func(cfg *node.Config) { cfg.LeaseTTL = min(3*cfg.LeaseTTL, fsm.MaxLeaseTTL) }) // two leaders in a row may fail before a lease is renewed
 	c.start("n1", "n2", "n3", "a1", "a2")
 	c.ready()
 	ctx := bounded(t, await.Timeout)
 	through := c.nodes["a2"]
 	start := func(name string, children ...sup.ChildSpec) error {
-		_, err := through.Do(ctx, fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: sup.Spec{Name: sup.Name(name), Children: children}}}, "")
+		_, err := backend.Of(through).Do(ctx, fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: sup.Spec{Name: sup.Name(name), Children: children}}}, "")
 		return err
 	}
 	w := sleeper("w")
@@ -110,7 +111,7 @@ func TestLeaderDiesAtEveryMembershipStep(t *testing.T) {
 		t.Fatal(err)
 	}
 	quiet := func() uint64 {
-		a, err := through.Read(ctx, node.Query{Kind: node.QueryChild, Supervisor: "quiet", Child: "w"})
+		a, err := backend.Of(through).Read(ctx, backend.Query{Kind: backend.QueryChild, Supervisor: "quiet", Child: "w"})
 		if err != nil || a.Child.Status != sup.StatusRunning {
 			t.Fatalf("%+v %v", a.Child, err)
 		}
@@ -169,7 +170,7 @@ func TestLeaderDiesAtEveryMembershipStep(t *testing.T) {
 		t.Errorf("%d writes were acknowledged", len(acknowledged))
 	}
 	for _, name := range acknowledged {
-		if _, err := through.Read(ctx, node.Query{Kind: node.QuerySupervisor, Supervisor: name}); err != nil {
+		if _, err := backend.Of(through).Read(ctx, backend.Query{Kind: backend.QuerySupervisor, Supervisor: name}); err != nil {
 			t.Errorf("%s was acknowledged: %v", name, err)
 		}
 	}

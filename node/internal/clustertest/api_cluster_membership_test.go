@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/host/clock"
 	"github.com/supnode/supnode/internal/testenv/selfconn"
 	"github.com/supnode/supnode/node"
@@ -30,7 +31,7 @@ func (c *cluster) servers(ctx context.Context, want ...sup.NodeName) {
 	c.t.Helper()
 	for name, n := range c.nodes {
 		for {
-			a, err := n.Read(ctx, node.Query{Kind: node.QueryServers, Stale: true})
+			a, err := backend.Of(n).Read(ctx, backend.Query{Kind: backend.QueryServers, Stale: true})
 			var up []sup.NodeName
 			for _, s := range a.Servers {
 				if s.Up && s.Role != "joining" {
@@ -67,7 +68,7 @@ func TestGrowFromOneToThreeServers(t *testing.T) {
 		if err := c.nodes["n1"].RemoveServer(ctx, "n1"); err != nil {
 			t.Fatal(err)
 		}
-		if a, err := c.nodes["a1"].Read(ctx, node.Query{Kind: node.QueryNode, Node: "n1"}); err != nil || a.Node.Role != "agent" {
+		if a, err := backend.Of(c.nodes["a1"]).Read(ctx, backend.Query{Kind: backend.QueryNode, Node: "n1"}); err != nil || a.Node.Role != "agent" {
 			t.Errorf("the cluster has n1 as %+v, %v", a.Node, err)
 		}
 		c.servers(ctx, "a1", "a2")
@@ -208,7 +209,7 @@ func TestWipedPromotedServerAdvisesStepsThatWork(t *testing.T) {
 		}
 		expect.NoError(t, n.RemoveServer(ctx, "a1"))
 		c.Wait("a1 is removed", func() bool {
-			_, err := n.Do(ctx, fsm.Command{ForgetNode: &fsm.ForgetNode{Node: "a1"}}, "")
+			_, err := backend.Of(n).Do(ctx, fsm.Command{ForgetNode: &fsm.ForgetNode{Node: "a1"}}, "")
 			return err == nil
 		})
 		c.start("a1")

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/internal/api/backend"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 )
@@ -21,23 +21,23 @@ func TestEventWaitWorksOnEveryNode(t *testing.T) {
 	c.start("n1", "n2", "n3", "a1")
 	c.ready()
 	ctx := bounded(t, await.Timeout)
-	now, err := c.nodes["n1"].Read(ctx, node.Query{Kind: node.QueryEvents})
+	now, err := backend.Of(c.nodes["n1"]).Read(ctx, backend.Query{Kind: backend.QueryEvents})
 	if err != nil {
 		t.Fatal(err)
 	}
 	type got struct {
 		name sup.NodeName
-		ans  node.Answer
+		ans  backend.Answer
 		err  error
 	}
 	answers := make(chan got)
 	for name, n := range c.nodes {
 		go func() {
-			a, err := n.Read(ctx, node.Query{Kind: node.QueryEvents, Stale: true, Since: now.LastEvent, Wait: node.MaxWait})
+			a, err := backend.Of(n).Read(ctx, backend.Query{Kind: backend.QueryEvents, Stale: true, Since: now.LastEvent, Wait: backend.MaxWait})
 			answers <- got{name, a, err}
 		}()
 	}
-	if _, err := c.nodes["n2"].Do(ctx, startSupervisor(sleeper("w1")), ""); err != nil {
+	if _, err := backend.Of(c.nodes["n2"]).Do(ctx, startSupervisor(sleeper("w1")), ""); err != nil {
 		t.Fatal(err)
 	}
 	for range c.nodes {
@@ -47,19 +47,19 @@ func TestEventWaitWorksOnEveryNode(t *testing.T) {
 		}
 	}
 	// With no events, the wait times out.
-	newest, err := c.nodes["a1"].Read(ctx, node.Query{Kind: node.QueryEvents, Limit: 1})
+	newest, err := backend.Of(c.nodes["a1"]).Read(ctx, backend.Query{Kind: backend.QueryEvents, Limit: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []sup.NodeName{"n1", "a1"} {
-		a, err := c.nodes[name].Read(ctx, node.Query{Kind: node.QueryEvents, Stale: true, Since: newest.LastEvent, Wait: 50 * time.Millisecond})
+		a, err := backend.Of(c.nodes[name]).Read(ctx, backend.Query{Kind: backend.QueryEvents, Stale: true, Since: newest.LastEvent, Wait: 50 * time.Millisecond})
 		if err != nil || len(a.Events) != 0 {
 			t.Errorf("%s: %+v, %v", name, a.Events, err)
 		}
 	}
 	// A far-future id is not reported as too old.
 	for _, name := range []sup.NodeName{"n1", "a1"} {
-		a, err := c.nodes[name].Read(ctx, node.Query{Kind: node.QueryEvents, Since: math.MaxUint64})
+		a, err := backend.Of(c.nodes[name]).Read(ctx, backend.Query{Kind: backend.QueryEvents, Since: math.MaxUint64})
 		if err != nil || len(a.Events) != 0 {
 			t.Errorf("%s: %+v, %v", name, a.Events, err)
 		}
@@ -67,12 +67,12 @@ func TestEventWaitWorksOnEveryNode(t *testing.T) {
 	// The wait also ends when the caller's context is done or the node stops.
 	short, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
 	defer cancel()
-	if _, err := c.nodes["n1"].Read(short, node.Query{Kind: node.QueryEvents, Stale: true, Since: newest.LastEvent + 1000, Wait: node.MaxWait}); !errors.Is(err, context.DeadlineExceeded) {
+	if _, err := backend.Of(c.nodes["n1"]).Read(short, backend.Query{Kind: backend.QueryEvents, Stale: true, Since: newest.LastEvent + 1000, Wait: backend.MaxWait}); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("%v", err)
 	}
 	ended := make(chan error, 1)
 	go func() {
-		_, err := c.nodes["n3"].Read(ctx, node.Query{Kind: node.QueryEvents, Stale: true, Since: newest.LastEvent + 1000, Wait: node.MaxWait})
+		_, err := backend.Of(c.nodes["n3"]).Read(ctx, backend.Query{Kind: backend.QueryEvents, Stale: true, Since: newest.LastEvent + 1000, Wait: backend.MaxWait})
 		ended <- err
 	}()
 	c.stop("n3")

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
@@ -60,7 +61,7 @@ func TestRule_S36_CallsWithSameKeyExecuteOnce(t *testing.T) {
 	c.start("n1", "n2", "n3", "a1")
 	c.ready()
 	ctx := bounded(t, await.Timeout)
-	if _, err := c.nodes["n1"].Do(ctx, startSupervisor(deskOn("w", "a1")), ""); err != nil {
+	if _, err := backend.Of(c.nodes["n1"]).Do(ctx, startSupervisor(deskOn("w", "a1")), ""); err != nil {
 		t.Fatal(err)
 	}
 	leader, others := c.leaderAndOthers()
@@ -107,7 +108,7 @@ func TestRule_S36_CallsWithSameKeyExecuteOnce(t *testing.T) {
 func (c *cluster) lost(but sup.NodeName) (names []sup.NodeName) {
 	c.t.Helper()
 	leader, _ := c.leaderAndOthers()
-	a, err := leader.Read(context.Background(), node.Query{Kind: node.QueryEvents})
+	a, err := backend.Of(leader).Read(context.Background(), backend.Query{Kind: backend.QueryEvents})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -130,7 +131,7 @@ func TestRule_S36_CallWhoseNodeIsLostIsNotRepeated(t *testing.T) {
 		c.start("n1", "n2", "n3", "a1", "a2")
 		c.ready()
 		ctx := bounded(t, await.Timeout)
-		if _, err := c.nodes["n1"].Do(ctx, startSupervisor(deskOn("w", "a1")), ""); err != nil {
+		if _, err := backend.Of(c.nodes["n1"]).Do(ctx, startSupervisor(deskOn("w", "a1")), ""); err != nil {
 			t.Fatal(err)
 		}
 		away, leave := context.WithCancel(ctx)
@@ -174,7 +175,7 @@ func TestRule_S36_RetryReturnsMessageOutcome(t *testing.T) {
 		c.ready()
 		ctx := bounded(t, await.Timeout)
 		n := c.nodes["n1"]
-		if _, err := n.Do(ctx, startSupervisor(deskOn("w", "n1")), ""); err != nil {
+		if _, err := backend.Of(n).Do(ctx, startSupervisor(deskOn("w", "n1")), ""); err != nil {
 			t.Fatal(err)
 		}
 		for i, call := range []struct {
@@ -218,7 +219,7 @@ func TestRule_S36_RetryReturnsMessageOutcome(t *testing.T) {
 		if err := n.CastChild(ctx, inPool("w"), jsonCall("desk.note", "8"), "note"); code(err) != sup.CodeIdempotencyKeyReused {
 			t.Errorf("another cast under the key: %v", err)
 		}
-		if _, err := n.Do(ctx, fsm.Command{TerminateChild: &fsm.TerminateChild{Key: inPool("w")}}, "note"); code(err) != sup.CodeIdempotencyKeyReused {
+		if _, err := backend.Of(n).Do(ctx, fsm.Command{TerminateChild: &fsm.TerminateChild{Key: inPool("w")}}, "note"); code(err) != sup.CodeIdempotencyKeyReused {
 			t.Errorf("another request under the key: %v", err)
 		}
 		if _, err := n.CallChild(ctx, sup.Key{Supervisor: "pool", Child: "\xff"}, jsonCall("desk.add", "1"), 0, "text"); code(err) != sup.CodeInvalidSpec {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
@@ -125,7 +126,7 @@ func TestMessagesReachActorsOnEveryNode(t *testing.T) {
 	c.ready()
 	ctx := bounded(t, await.Timeout)
 	start := startSupervisor(deskOn("n1", "n1"), deskOn("n2", "n2"), deskOn("a1", "a1"), sleeper("exec"))
-	if _, err := c.nodes["n1"].Do(ctx, start, ""); err != nil {
+	if _, err := backend.Of(c.nodes["n1"]).Do(ctx, start, ""); err != nil {
 		t.Fatal(err)
 	}
 	sum := 0
@@ -243,7 +244,7 @@ func TestPanicOnAnotherNodeIsNamed(t *testing.T) {
 		c.start("n1", "n2", "n3")
 		c.ready()
 		ctx := bounded(t, await.Timeout)
-		if _, err := c.nodes["n1"].Do(ctx, startSupervisor(deskOn("w", "n2")), ""); err != nil {
+		if _, err := backend.Of(c.nodes["n1"]).Do(ctx, startSupervisor(deskOn("w", "n2")), ""); err != nil {
 			t.Fatal(err)
 		}
 		for i, from := range []sup.NodeName{"n1", "n2"} {
@@ -275,7 +276,7 @@ func TestRule_S40_CallWaitsForItsChild(t *testing.T) {
 		c.start("n1", "n2", "n3", "a1")
 		c.ready()
 		ctx := bounded(t, await.Timeout)
-		if _, err := c.nodes["n1"].Do(ctx, startSupervisor(deskOn("w", "a1")), ""); err != nil {
+		if _, err := backend.Of(c.nodes["n1"]).Do(ctx, startSupervisor(deskOn("w", "a1")), ""); err != nil {
 			t.Fatal(err)
 		}
 		stale := c.nodes["n2"].Ref("pool", "w")
@@ -298,7 +299,7 @@ func TestRule_S40_CallWaitsForItsChild(t *testing.T) {
 			if err := deskNote.Cast(ctx, n.Ref("pool", "w"), 1); !errors.Is(err, actor.ErrGone) {
 				t.Errorf("%s: a cast: %v", from, err)
 			}
-			if _, err := deskAdd.Call(ctx, n.Actors().Bind(pinned), 1); !errors.Is(err, actor.ErrStale) {
+			if _, err := deskAdd.Call(ctx, backend.Of(n).Actors().Bind(pinned), 1); !errors.Is(err, actor.ErrStale) {
 				t.Errorf("%s: a call to a previous incarnation: %v", from, err)
 			}
 		}
@@ -316,7 +317,7 @@ func TestRule_S40_CallWaitsForItsChild(t *testing.T) {
 			}
 		}
 		// A caller on the child's node also waits, even if the child will restart elsewhere.
-		if _, err := c.nodes["n1"].Do(ctx, fsm.Command{TerminateChild: &fsm.TerminateChild{Key: inPool("w")}}, ""); err != nil {
+		if _, err := backend.Of(c.nodes["n1"]).Do(ctx, fsm.Command{TerminateChild: &fsm.TerminateChild{Key: inPool("w")}}, ""); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := deskAdd.Call(ctx, c.nodes["a1"].Ref("pool", "w"), 1); !errors.Is(err, actor.ErrGone) {
@@ -336,7 +337,7 @@ func TestRule_S41_OutcomeOfCallToLostNodeIsUnknown(t *testing.T) {
 		ctx := bounded(t, await.Timeout)
 		w := deskOn("w", "")
 		w.Selector = &sup.Selector{Kind: sup.SelectNode, Node: "a1", Fallback: sup.SelectRoundRobin}
-		if _, err := c.nodes["n1"].Do(ctx, startSupervisor(w), ""); err != nil {
+		if _, err := backend.Of(c.nodes["n1"]).Do(ctx, startSupervisor(w), ""); err != nil {
 			t.Fatal(err)
 		}
 		answers := make(chan error, 3)
@@ -397,7 +398,7 @@ func TestRule_S41_NoCallExecutesTwice(t *testing.T) {
 	for i := range start.StartSupervisor.Spec.Children { // prefers the agent while it is up
 		start.StartSupervisor.Spec.Children[i].Selector = &sup.Selector{Kind: sup.SelectNode, Node: "a1", Fallback: sup.SelectLeastLoaded}
 	}
-	if _, err := c.nodes["n1"].Do(ctx, start, ""); err != nil {
+	if _, err := backend.Of(c.nodes["n1"]).Do(ctx, start, ""); err != nil {
 		t.Fatal(err)
 	}
 	type outcome struct {
@@ -439,7 +440,7 @@ func TestRule_S41_NoCallExecutesTwice(t *testing.T) {
 		c.start("a1")
 		await.True(t, "its lease", func() bool { return c.nodes["a1"].Ready().Ready })
 		for _, id := range []string{"v", "w"} { // back home
-			if _, err := c.nodes["n1"].Do(ctx, fsm.Command{RestartChild: &fsm.RestartChild{Key: inPool(id)}}, ""); err != nil {
+			if _, err := backend.Of(c.nodes["n1"]).Do(ctx, fsm.Command{RestartChild: &fsm.RestartChild{Key: inPool(id)}}, ""); err != nil {
 				t.Fatal(err)
 			}
 		}

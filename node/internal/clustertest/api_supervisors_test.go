@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/supnode/supnode/internal/api/reqctx"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
@@ -185,7 +186,7 @@ func TestRule_S48_KillDuringGracefulStop(t *testing.T) {
 		ch, err := pool.Child(ctx, "deaf")
 		return err == nil && ch.Status == sup.StatusStopping
 	})
-	if err := pool.StopChild(node.AtOnce(ctx), "deaf"); err != nil {
+	if err := pool.StopChild(reqctx.WithAtOnce(ctx), "deaf"); err != nil {
 		t.Error(err)
 	}
 	if err := <-patient; err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/format"
 	"github.com/supnode/supnode/internal/secret"
 	"github.com/supnode/supnode/node"
@@ -30,12 +31,12 @@ func TestRestartedServerDoesNotReportTheVersionOfItsEmptyReplica(t *testing.T) {
 			c.stop(name)
 		}
 		c.start("n1") // it replays its log only when there is a leader
-		n, q := c.nodes["n1"], node.Query{Kind: node.QueryCluster}
-		if a, err := n.Read(node.WithLeaderTimeout(ctx, 100*time.Millisecond), q); code(err) != sup.CodeNoLeader {
+		n, q := c.nodes["n1"], backend.Query{Kind: backend.QueryCluster}
+		if a, err := backend.Of(n).Read(node.WithLeaderTimeout(ctx, 100*time.Millisecond), q); code(err) != sup.CodeNoLeader {
 			t.Errorf("without a quorum, the answer is %+v: %v", a.Cluster, err)
 		}
 		c.start("n2")
-		if a, err := n.Read(node.WithLeaderTimeout(ctx, await.Timeout), q); err != nil || a.Cluster.Version != format.Version {
+		if a, err := backend.Of(n).Read(node.WithLeaderTimeout(ctx, await.Timeout), q); err != nil || a.Cluster.Version != format.Version {
 			t.Errorf("with a quorum, the answer is %+v: %v", a.Cluster, err)
 		}
 	})
@@ -50,7 +51,7 @@ func TestRestartWithoutQuorumKeepsRevocationsAndNotifyTargets(t *testing.T) {
 	c.ready()
 	c.stop("a1")
 	await.Nil(t, "the revocation", func() error {
-		_, err := c.nodes["n1"].Do(t.Context(), fsm.Command{ForgetNode: &fsm.ForgetNode{Node: "a1", Revoke: true}}, "")
+		_, err := backend.Of(c.nodes["n1"]).Do(t.Context(), fsm.Command{ForgetNode: &fsm.ForgetNode{Node: "a1", Revoke: true}}, "")
 		return err
 	})
 	_, err := c.nodes["n1"].SetNotifyTargets(t.Context(), node.NotifyTargets{Webhook: webhook.URL})
@@ -75,12 +76,12 @@ func TestLogsWorkWithoutALeader(t *testing.T) {
 	c, ctx := newCluster(t, 3, 0, nil), bounded(t, 2*await.Timeout)
 	c.start("n1", "n2", "n3")
 	c.ready()
-	_, err := c.nodes["n1"].Do(ctx, startSupervisor(sup.ChildSpec{ID: "w", Behavior: sup.ExecBehavior, Selector: sup.OnNode("n1"),
+	_, err := backend.Of(c.nodes["n1"]).Do(ctx, startSupervisor(sup.ChildSpec{ID: "w", Behavior: sup.ExecBehavior, Selector: sup.OnNode("n1"),
 		Args: sup.Args(sup.ExecArgs{Command: "/bin/sh", Args: []string{"-c", "echo hello; exec sleep 999"}})}), "")
 	succeed(t, err)
 	read := func() error {
-		log, err := c.nodes["n1"].Logs(node.WithLeaderTimeout(ctx, 100*time.Millisecond), node.LogQuery{Supervisor: "pool", Child: "w", Lines: 10})
-		for piece := (node.LogPiece{}); err == nil && !bytes.Contains(piece.Data, []byte("hello")); {
+		log, err := backend.Of(c.nodes["n1"]).Logs(node.WithLeaderTimeout(ctx, 100*time.Millisecond), backend.LogQuery{Supervisor: "pool", Child: "w", Lines: 10})
+		for piece := (backend.LogPiece{}); err == nil && !bytes.Contains(piece.Data, []byte("hello")); {
 			piece, err = log.Next(ctx)
 		}
 		return err

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/testenv/bubble"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
@@ -132,7 +133,7 @@ func code(err error) sup.Code {
 // threeRun reports whether three children of the pool run.
 func threeRun(ctx context.Context, n *node.Node) func() bool {
 	return func() bool {
-		a, err := n.Read(ctx, node.Query{Kind: node.QueryCount, Supervisor: "pool"})
+		a, err := backend.Of(n).Read(ctx, backend.Query{Kind: backend.QueryCount, Supervisor: "pool"})
 		return err == nil && a.Count.Active == 3
 	}
 }

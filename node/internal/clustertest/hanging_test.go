@@ -13,6 +13,7 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
@@ -73,7 +74,7 @@ func TestRule_S14_HangingBehaviorIsReportedAndNotReplaced(t *testing.T) {
 		c.start("n1", "n2", "n3")
 		c.ready()
 		ctx := bounded(t, await.Timeout)
-		if _, err := c.nodes["n1"].Do(ctx, startSupervisor(*hangingChild("handler", "handler"), *hangingChild("terminate", "terminate")), ""); err != nil {
+		if _, err := backend.Of(c.nodes["n1"]).Do(ctx, startSupervisor(*hangingChild("handler", "handler"), *hangingChild("terminate", "terminate")), ""); err != nil {
 			t.Fatal(err)
 		}
 		n := c.nodes["n1"]
@@ -81,7 +82,7 @@ func TestRule_S14_HangingBehaviorIsReportedAndNotReplaced(t *testing.T) {
 		group := fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: sup.Spec{
 			Name: "group", Strategy: sup.OneForAll, Children: []sup.ChildSpec{*hangingChild("stuck", "handler")},
 		}.WithDefaults()}}
-		if _, err := n.Do(ctx, group, ""); err != nil {
+		if _, err := backend.Of(n).Do(ctx, group, ""); err != nil {
 			t.Fatal(err)
 		}
 		for _, k := range []sup.Key{inPool("handler"), {Supervisor: "group", Child: "stuck"}} {
@@ -108,7 +109,7 @@ func TestRule_S14_HangingBehaviorIsReportedAndNotReplaced(t *testing.T) {
 		}
 		answers := make(chan error, len(waiting)+1)
 		ask := func(what sup.ChildID, cmd fsm.Command) {
-			_, err := n.Do(ctx, cmd, "")
+			_, err := backend.Of(n).Do(ctx, cmd, "")
 			var p *sup.Problem
 			if !errors.As(err, &p) || p.Code != sup.CodeStopPending || p.Child != what {
 				err = fmt.Errorf("waiting for %s returned %w", what, err)
@@ -153,7 +154,7 @@ func TestRule_S14_HangingBehaviorIsReportedAndNotReplaced(t *testing.T) {
 			})
 		}
 		await.True(t, "the one whose init failed is gone", func() bool {
-			_, err := n.Read(ctx, node.Query{Kind: node.QueryChild, Supervisor: "pool", Child: "init"})
+			_, err := backend.Of(n).Read(ctx, backend.Query{Kind: backend.QueryChild, Supervisor: "pool", Child: "init"})
 			return code(err) == sup.CodeChildNotFound
 		})
 		if text := fmt.Sprint(c.nodes["n2"].Ready().Checks); strings.Contains(text, "hanging") {
@@ -164,7 +165,7 @@ func TestRule_S14_HangingBehaviorIsReportedAndNotReplaced(t *testing.T) {
 
 // hung returns the children reported as hanging, with their nodes.
 func (c *cluster) hung(ctx context.Context) map[sup.ChildID]sup.NodeName {
-	a, err := c.nodes["n1"].Read(ctx, node.Query{Kind: node.QueryEvents})
+	a, err := backend.Of(c.nodes["n1"]).Read(ctx, backend.Query{Kind: backend.QueryEvents})
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
@@ -49,7 +50,7 @@ func TestConfigDriftIsReported(t *testing.T) {
 		if !errors.As(err, &p) || p.Code != sup.CodeNoAvailableNode || p.Child != "w1" || !strings.Contains(p.Detail, why) {
 			t.Errorf("%s: %v", command, err)
 		}
-		a, err := n.Read(ctx, node.Query{Kind: node.QueryChanges, Manifest: complete(sleeping(command))})
+		a, err := backend.Of(n).Read(ctx, backend.Query{Kind: backend.QueryChanges, Manifest: complete(sleeping(command))})
 		if err != nil || a.Fails == nil || !strings.Contains(a.Fails.Detail, why) || len(a.Changes) != 1 {
 			t.Errorf("a dry run of %s: %+v %v", command, a.Fails, err)
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/datadir/store"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
@@ -79,7 +80,7 @@ func TestDivergedServerIsReported(t *testing.T) {
 	}
 	entry.Commands[0].Bootstrap.Settings.EventHistory++
 	e.Extensions = nil
-	e.Data, err = fsm.Encode(entry)
+	e.Data, err = fsm.Encode(entry, 1)
 	if err := errors.Join(err, disk.Log().StoreLog(&e), disk.Close()); err != nil {
 		t.Fatal(err)
 	}
@@ -140,7 +141,7 @@ func TestAgentFollowsSecondRestoreAndOutlivesRebuild(t *testing.T) {
 		}
 		backup := save().Bytes()
 		restore := func(above uint64) error {
-			r, err := node.PrepareRecovery(ctx, node.RecoveryOptions{
+			r, err := backend.PrepareRecovery(ctx, backend.RecoveryOptions{
 				Dir: dir, Node: "n1", From: "memory", Backup: bytes.NewBuffer(backup), AboveToken: above,
 			})
 			if err != nil {
@@ -152,7 +153,7 @@ func TestAgentFollowsSecondRestoreAndOutlivesRebuild(t *testing.T) {
 		wantGeneration := func(want uint64) {
 			t.Helper()
 			await.True(t, "a1 joins", func() bool {
-				a, err := c.nodes["n1"].Read(ctx, node.Query{Kind: node.QueryNode, Node: "a1"})
+				a, err := backend.Of(c.nodes["n1"]).Read(ctx, backend.Query{Kind: backend.QueryNode, Node: "a1"})
 				return err == nil && a.Node.Status == "up"
 			})
 			c.ready()

@@ -3,6 +3,7 @@ package clustertest
 import (
 	"testing"
 
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
@@ -36,10 +37,10 @@ func TestFailoversAreTimedByPhase(t *testing.T) {
 	ctx, leader := bounded(t, await.Timeout), c.leader()
 	w1 := sleeper("w1")
 	w1.Selector = &sup.Selector{Kind: sup.SelectNode, Node: leader, Fallback: sup.SelectLeastLoaded}
-	if _, err := c.nodes[leader].Do(ctx, startSupervisor(w1), ""); err != nil {
+	if _, err := backend.Of(c.nodes[leader]).Do(ctx, startSupervisor(w1), ""); err != nil {
 		t.Fatal(err)
 	}
-	child, err := c.nodes[leader].Read(ctx, node.Query{Kind: node.QueryChild, Supervisor: "pool", Child: "w1"})
+	child, err := backend.Of(c.nodes[leader]).Read(ctx, backend.Query{Kind: backend.QueryChild, Supervisor: "pool", Child: "w1"})
 	if err != nil || child.Child.Node != leader {
 		t.Fatalf("%+v, %v", child.Child, err)
 	}

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/host/reload"
 	"github.com/supnode/supnode/internal/testenv/testcluster"
 	"github.com/supnode/supnode/node"
@@ -50,12 +51,12 @@ func TestEveryNodeAnswers(t *testing.T) {
 	c.start("n1", "n2", "n3", "a1")
 	c.ready()
 	ctx := bounded(t, await.Timeout)
-	if _, err := c.nodes["a1"].Do(ctx, startSupervisor(sleeper("w1"), sleeper("w2"), sleeper("w3"), sleeper("w4")), ""); err != nil {
+	if _, err := backend.Of(c.nodes["a1"]).Do(ctx, startSupervisor(sleeper("w1"), sleeper("w2"), sleeper("w3"), sleeper("w4")), ""); err != nil {
 		t.Fatal(err)
 	}
 	on := map[sup.NodeName]bool{}
 	for name, n := range c.nodes {
-		a, err := n.Read(ctx, node.Query{Kind: node.QueryChildren, Supervisor: "pool"})
+		a, err := backend.Of(n).Read(ctx, backend.Query{Kind: backend.QueryChildren, Supervisor: "pool"})
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
@@ -68,20 +69,20 @@ func TestEveryNodeAnswers(t *testing.T) {
 			}
 			on[ch.Node] = true
 		}
-		if _, err := n.Read(ctx, node.Query{Kind: node.QueryNodes, Stale: true}); err != nil {
+		if _, err := backend.Of(n).Read(ctx, backend.Query{Kind: backend.QueryNodes, Stale: true}); err != nil {
 			t.Errorf("%s: stale read: %v", name, err)
 		}
-		if _, err := n.Read(ctx, node.Query{Kind: node.QueryChild, Supervisor: "pool", Child: "none"}); code(err) != sup.CodeChildNotFound {
+		if _, err := backend.Of(n).Read(ctx, backend.Query{Kind: backend.QueryChild, Supervisor: "pool", Child: "none"}); code(err) != sup.CodeChildNotFound {
 			t.Errorf("%s: %v, want child_not_found", name, err)
 		}
-		if _, err := n.Read(ctx, node.Query{Kind: node.QueryChildren, Supervisor: "pool", After: "w1"}); code(err) != sup.CodeInvalidSpec {
+		if _, err := backend.Of(n).Read(ctx, backend.Query{Kind: backend.QueryChildren, Supervisor: "pool", After: "w1"}); code(err) != sup.CodeInvalidSpec {
 			t.Errorf("%s: invalid cursor: %v, want invalid_spec", name, err)
 		}
 	}
 	if len(on) != 4 {
 		t.Errorf("round_robin used the nodes %v, want all four", on)
 	}
-	if _, err := c.nodes["n1"].Do(ctx, fsm.Command{StopSupervisor: &fsm.StopSupervisor{Name: "pool"}}, ""); err != nil {
+	if _, err := backend.Of(c.nodes["n1"]).Do(ctx, fsm.Command{StopSupervisor: &fsm.StopSupervisor{Name: "pool"}}, ""); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -114,18 +115,18 @@ func TestRule_S36_KeyAcrossLeaders(t *testing.T) {
 	for _, name := range []sup.NodeName{"n1", "n2"} { // through another node it is the same request
 		start := startSupervisor(sleeper("w1"))
 		start.StartSupervisor.Home = name
-		if _, err := c.nodes[name].Do(ctx, start, "start"); err != nil {
+		if _, err := backend.Of(c.nodes[name]).Do(ctx, start, "start"); err != nil {
 			t.Fatal(err)
 		}
 	}
 	add := fsm.Command{StartChild: &fsm.StartChild{Supervisor: "pool", Spec: withDefaults(sleeper("extra"))}}
-	first, err := c.nodes["n2"].Do(ctx, add, "add-extra")
+	first, err := backend.Of(c.nodes["n2"]).Do(ctx, add, "add-extra")
 	if err != nil {
 		t.Fatal(err)
 	}
 	old := c.leader()
 	c.stop(old)
-	again, err := c.nodes[c.follower()].Do(ctx, add, "add-extra")
+	again, err := backend.Of(c.nodes[c.follower()]).Do(ctx, add, "add-extra")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,7 +134,7 @@ func TestRule_S36_KeyAcrossLeaders(t *testing.T) {
 		t.Errorf("repeated: %+v, first: %+v", again, first)
 	}
 	other := fsm.Command{StartChild: &fsm.StartChild{Supervisor: "pool", Spec: withDefaults(sleeper("another"))}}
-	if _, err := c.nodes[c.follower()].Do(ctx, other, "add-extra"); code(err) != sup.CodeIdempotencyKeyReused {
+	if _, err := backend.Of(c.nodes[c.follower()]).Do(ctx, other, "add-extra"); code(err) != sup.CodeIdempotencyKeyReused {
 		t.Errorf("another body under the same key: %v", err)
 	}
 }
@@ -152,13 +153,13 @@ func TestNoQuorum(t *testing.T) {
 	c.start("n1", "n2", "n3")
 	c.ready()
 	ctx := bounded(t, await.Timeout)
-	if _, err := c.nodes["n1"].Do(ctx, startSupervisor(sleeper("w1"), sleeper("w2"), sleeper("w3")), ""); err != nil {
+	if _, err := backend.Of(c.nodes["n1"]).Do(ctx, startSupervisor(sleeper("w1"), sleeper("w2"), sleeper("w3")), ""); err != nil {
 		t.Fatal(err)
 	}
 	c.stop("n2")
 	c.stop("n3")
 	begin := time.Now()
-	_, err := c.nodes["n1"].Do(node.WithLeaderTimeout(ctx, time.Second), startSupervisor(sleeper("w1")), "")
+	_, err := backend.Of(c.nodes["n1"]).Do(node.WithLeaderTimeout(ctx, time.Second), startSupervisor(sleeper("w1")), "")
 	if took := time.Since(begin); code(err) != sup.CodeNoLeader || took > 30*time.Second {
 		t.Errorf("after %s: %v, want no_leader after 1s", took, err)
 	}
@@ -176,7 +177,7 @@ func TestRule_P3_Leave(t *testing.T) {
 	c.start("n1", "n2", "n3")
 	c.ready()
 	ctx := bounded(t, await.Timeout)
-	if _, err := c.nodes["n1"].Do(ctx, startSupervisor(sleeper("w1"), sleeper("w2"), sleeper("w3")), ""); err != nil {
+	if _, err := backend.Of(c.nodes["n1"]).Do(ctx, startSupervisor(sleeper("w1"), sleeper("w2"), sleeper("w3")), ""); err != nil {
 		t.Fatal(err)
 	}
 	for _, who := range []sup.NodeName{c.leader()} {
@@ -187,7 +188,7 @@ func TestRule_P3_Leave(t *testing.T) {
 	}
 	rest := c.nodes[c.follower()]
 	await.True(t, "all run on the rest", threeRun(ctx, rest))
-	a, err := rest.Read(ctx, node.Query{Kind: node.QuerySupervisor, Supervisor: "pool"})
+	a, err := backend.Of(rest).Read(ctx, backend.Query{Kind: backend.QuerySupervisor, Supervisor: "pool"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -204,7 +205,7 @@ func TestRule_S27_WholeClusterDown(t *testing.T) {
 	c.start("n1", "n2", "n3")
 	c.ready()
 	ctx := bounded(t, await.Timeout)
-	if _, err := c.nodes["n1"].Do(ctx, startSupervisor(sleeper("w1"), sleeper("w2"), sleeper("w3")), ""); err != nil {
+	if _, err := backend.Of(c.nodes["n1"]).Do(ctx, startSupervisor(sleeper("w1"), sleeper("w2"), sleeper("w3")), ""); err != nil {
 		t.Fatal(err)
 	}
 	before := incarnations(t, ctx, c.nodes["n1"])
@@ -223,7 +224,7 @@ func TestRule_S27_WholeClusterDown(t *testing.T) {
 
 func incarnations(t *testing.T, ctx context.Context, n *node.Node) map[sup.ChildID]uint64 {
 	t.Helper()
-	a, err := n.Read(ctx, node.Query{Kind: node.QueryChildren, Supervisor: "pool"})
+	a, err := backend.Of(n).Read(ctx, backend.Query{Kind: backend.QueryChildren, Supervisor: "pool"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -252,7 +253,7 @@ func TestClusterUnderTLS(t *testing.T) {
 	})
 	c.start("n1", "n2", "n3")
 	c.ready()
-	if _, err := c.nodes["n2"].Do(bounded(t, await.Timeout), startSupervisor(sleeper("w1"), sleeper("w2"), sleeper("w3")), ""); err != nil {
+	if _, err := backend.Of(c.nodes["n2"]).Do(bounded(t, await.Timeout), startSupervisor(sleeper("w1"), sleeper("w2"), sleeper("w3")), ""); err != nil {
 		t.Fatal(err)
 	}
 	// Their certificates expire within the hour, and the CA within a day.
@@ -402,25 +403,25 @@ func TestManifestsStartOnce(t *testing.T) {
 	c.ready()
 	ctx := bounded(t, await.Timeout)
 	await.True(t, "there are as many as are counted", func() bool {
-		a, err := c.nodes["n1"].Read(ctx, node.Query{Kind: node.QueryChildren, Supervisor: "two", Limit: 9})
+		a, err := backend.Of(c.nodes["n1"]).Read(ctx, backend.Query{Kind: backend.QueryChildren, Supervisor: "two", Limit: 9})
 		return err == nil && len(a.Children) == 2 && a.Children[1].ID == "w.2"
 	})
 	status := func() sup.Status {
-		a, err := c.nodes["n1"].Read(ctx, node.Query{Kind: node.QuerySupervisor, Supervisor: "pool"})
+		a, err := backend.Of(c.nodes["n1"]).Read(ctx, backend.Query{Kind: backend.QuerySupervisor, Supervisor: "pool"})
 		if err != nil {
 			return ""
 		}
 		return a.Supervisor.Status
 	}
 	await.True(t, "it runs", func() bool { return status() == sup.StatusRunning })
-	if _, err := c.nodes["n1"].Do(ctx, fsm.Command{StopSupervisor: &fsm.StopSupervisor{Name: "pool"}}, ""); err != nil {
+	if _, err := backend.Of(c.nodes["n1"]).Do(ctx, fsm.Command{StopSupervisor: &fsm.StopSupervisor{Name: "pool"}}, ""); err != nil {
 		t.Fatal(err)
 	}
 	c.stop("n1")
 	c.start("n1")
 	c.ready()
 	once := sup.Spec{Name: "pool", Children: []sup.ChildSpec{sleeper("w1")}}.WithDefaults()
-	if _, err := c.nodes["n1"].Do(ctx, fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: once, Once: true}}, ""); err != nil {
+	if _, err := backend.Of(c.nodes["n1"]).Do(ctx, fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: once, Once: true}}, ""); err != nil {
 		t.Errorf("asked once more: %v", err)
 	}
 	if s := status(); s != sup.StatusStopped {

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/host/diskspace"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
@@ -41,7 +42,7 @@ func quickApp(d sup.Digest) sup.ExecArgs {
 func awaitApp(ctx context.Context, t *testing.T, n *node.Node, butNot int) (pid int) {
 	t.Helper()
 	await.True(t, "the child runs", func() bool {
-		a, err := n.Read(ctx, node.Query{Kind: node.QueryChild, Supervisor: "pool", Child: "app"})
+		a, err := backend.Of(n).Read(ctx, backend.Query{Kind: backend.QueryChild, Supervisor: "pool", Child: "app"})
 		if err == nil && a.Child.Status == sup.StatusRunning {
 			pid = a.Child.PID
 		}
@@ -60,7 +61,7 @@ func TestArchiveIsRepairedOnARunningServer(t *testing.T) {
 	await.True(t, "every server has it", func() bool { return fileExists(c.archive("n2", d)) && fileExists(c.archive("n3", d)) })
 
 	intact := rot(t, c.archive("n1", d))
-	f, err := n.OpenBundle(ctx, d)
+	f, err := backend.Of(n).OpenBundle(ctx, d)
 	succeed(t, err)
 	defer f.Close()
 	if got, _ := io.ReadAll(f); !bytes.Equal(got, intact) {
@@ -76,7 +77,7 @@ func TestArchiveIsRepairedOnARunningServer(t *testing.T) {
 	for name := range c.nodes {
 		rot(t, c.archive(name, d))
 	}
-	if _, err := n.RenewBundle(ctx, d); code(err) != sup.CodeNodeUnreachable {
+	if _, err := backend.Of(n).RenewBundle(ctx, d); code(err) != sup.CodeNodeUnreachable {
 		t.Errorf("the client is not asked to upload the files again: %v", err)
 	}
 }
@@ -91,7 +92,7 @@ func TestTreeIsRepairedBeforeAStart(t *testing.T) {
 	succeed(t, applyApp(ctx, n, quickApp(d)))
 	pid := awaitApp(ctx, t, n, 0)
 	succeed(t, os.Remove(c.tree("n1", d)+"/app"))
-	_, err := n.Do(ctx, fsm.Command{RestartChild: &fsm.RestartChild{Key: sup.Key{Supervisor: "pool", Child: "app"}, Now: true}}, "")
+	_, err := backend.Of(n).Do(ctx, fsm.Command{RestartChild: &fsm.RestartChild{Key: sup.Key{Supervisor: "pool", Child: "app"}, Now: true}}, "")
 	succeed(t, err)
 	awaitApp(ctx, t, n, pid)
 }
@@ -147,11 +148,11 @@ func TestDeletedBundleLeavesEveryNode(t *testing.T) {
 	n := c.nodes["a1"]
 	mistake := uploadApp(ctx, t, n, sleepingApp+"# password")
 	succeed(t, applyApp(ctx, n, quickApp(mistake)))
-	if _, err := n.DeleteBundle(ctx, mistake); code(err) != sup.CodeConflict || !strings.Contains(err.Error(), "supervisor pool") {
+	if _, err := backend.Of(n).DeleteBundle(ctx, mistake); code(err) != sup.CodeConflict || !strings.Contains(err.Error(), "supervisor pool") {
 		t.Errorf("a bundle in use: %v", err)
 	}
 	succeed(t, applyApp(ctx, n, quickApp(uploadApp(ctx, t, n, sleepingApp))))
-	if remaining, err := n.DeleteBundle(ctx, mistake); err != nil || len(remaining) > 0 {
+	if remaining, err := backend.Of(n).DeleteBundle(ctx, mistake); err != nil || len(remaining) > 0 {
 		t.Fatalf("got %v and %v", remaining, err)
 	}
 	for name := range c.nodes {
@@ -161,10 +162,10 @@ func TestDeletedBundleLeavesEveryNode(t *testing.T) {
 	}
 	pid := awaitApp(ctx, t, n, 0)
 	rollback := fsm.Command{Rollback: &fsm.Rollback{Name: "pool", Revision: 1}}
-	if _, err := n.Do(ctx, rollback, ""); err == nil || !strings.Contains(err.Error(), "was deleted") || awaitApp(ctx, t, n, 0) != pid {
+	if _, err := backend.Of(n).Do(ctx, rollback, ""); err == nil || !strings.Contains(err.Error(), "was deleted") || awaitApp(ctx, t, n, 0) != pid {
 		t.Errorf("a rollback to the deleted bundle: %v", err)
 	}
 	uploadApp(ctx, t, n, sleepingApp+"# password")
-	_, err := n.Do(ctx, rollback, "")
+	_, err := backend.Of(n).Do(ctx, rollback, "")
 	succeed(t, err)
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/node/internal/platform/bundles"
@@ -33,7 +34,7 @@ func uploadApp(ctx context.Context, t *testing.T, n *node.Node, content string) 
 	source, err := bundle.Open(path)
 	succeed(t, err)
 	succeed(t, source.Pack(&archive, nil))
-	info, err := n.PutBundle(ctx, &archive, source.Digest)
+	info, err := backend.Of(n).PutBundle(ctx, &archive, source.Digest)
 	succeed(t, err)
 	return info.Digest
 }
@@ -47,7 +48,7 @@ func succeed(t *testing.T, err error) {
 
 func applyApp(ctx context.Context, n *node.Node, command sup.ExecArgs) error {
 	spec := sup.Spec{Name: "pool", Children: []sup.ChildSpec{{ID: "app", Behavior: sup.ExecBehavior, Args: sup.Args(command)}}}
-	_, err := n.Do(ctx, fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: spec}}, "")
+	_, err := backend.Of(n).Do(ctx, fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: spec}}, "")
 	return err
 }
 
@@ -82,7 +83,7 @@ func TestBundleIsUnpackedEverywhereBeforeItRuns(t *testing.T) {
 		}
 	}
 	child := func() *sup.ChildInfo {
-		a, err := n.Read(ctx, node.Query{Kind: node.QueryChild, Supervisor: "pool", Child: "app"})
+		a, err := backend.Of(n).Read(ctx, backend.Query{Kind: backend.QueryChild, Supervisor: "pool", Child: "app"})
 		succeed(t, err)
 		return a.Child
 	}
@@ -118,7 +119,7 @@ func TestBundleIsUnpackedEverywhereBeforeItRuns(t *testing.T) {
 	if strings.Contains(copied, d.Hex()) || !fileExists(copied+"/app") {
 		t.Errorf("a writable command runs in %s", copied)
 	}
-	_, err := n.Do(ctx, fsm.Command{StopSupervisor: &fsm.StopSupervisor{Name: "pool"}}, "")
+	_, err := backend.Of(n).Do(ctx, fsm.Command{StopSupervisor: &fsm.StopSupervisor{Name: "pool"}}, "")
 	succeed(t, err)
 	await.True(t, "the copy is removed", func() bool { return !fileExists(copied) })
 }
@@ -167,7 +168,7 @@ func TestDryRunChecksSecretVariables(t *testing.T) {
 		{ID: "bad", Behavior: sup.ExecBehavior, Args: command, Secrets: map[string]string{"LD_PRELOAD": "db"}},
 	}}.WithDefaults()
 	await.True(t, "both nodes refuse the variable", func() bool { // a slow node is left out of a check
-		a, err := n.Read(ctx, node.Query{Kind: node.QueryChanges, Supervisor: "pool", Manifest: &spec})
+		a, err := backend.Of(n).Read(ctx, backend.Query{Kind: backend.QueryChanges, Supervisor: "pool", Manifest: &spec})
 		succeed(t, err)
 		return strings.Contains(strings.Join(a.Apart, ""), "pool/bad cannot start: each of a1, n1 reports: secrets sets the variable LD_PRELOAD")
 	})
@@ -202,7 +203,7 @@ func TestBundlesFollowServerChanges(t *testing.T) {
 	if err := n.RemoveServer(ctx, "n1"); err == nil || !strings.Contains(err.Error(), "must first fetch bundle") {
 		t.Errorf("the only server with the bundles was removed: %v", err)
 	}
-	if _, err := n.RenewBundle(ctx, d); code(err) != sup.CodeNodeUnreachable {
+	if _, err := backend.Of(n).RenewBundle(ctx, d); code(err) != sup.CodeNodeUnreachable {
 		t.Errorf("a bundle was acknowledged without a majority: %v", err)
 	}
 }
@@ -244,7 +245,7 @@ func TestUnusedBundlesAreCollected(t *testing.T) {
 	await.True(t, "the unused archive and the oldest tree are deleted", func() bool {
 		return !fileExists(c.archive("n1", unused)) && !fileExists(c.tree("n1", revisions[0]))
 	})
-	listed, err := n.Bundles(ctx)
+	listed, err := backend.Of(n).Bundles(ctx)
 	succeed(t, err)
 	if len(listed) != 3 || slices.ContainsFunc(listed, func(b sup.BundleInfo) bool { return len(b.Servers) != 1 }) {
 		t.Errorf("the bundles of all revisions must remain: %+v", listed)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
@@ -27,10 +28,10 @@ func TestAgentFollowsRecoveredCluster(t *testing.T) {
 		for _, name := range []supervisor.NodeName{"a2", "n1", "n2", "n3"} {
 			c.Kill(name)
 		}
-		if _, err := node.PrepareRecovery(ctx, node.RecoveryOptions{Dir: dirs["a2"], Lost: []supervisor.NodeName{"n1"}}); err == nil {
+		if _, err := backend.PrepareRecovery(ctx, backend.RecoveryOptions{Dir: dirs["a2"], Lost: []supervisor.NodeName{"n1"}}); err == nil {
 			t.Error("a cluster is recovered from an agent's disk")
 		}
-		r, err := node.PrepareRecovery(ctx, node.RecoveryOptions{Dir: dirs["n1"], Lost: []supervisor.NodeName{"n2", "n3"}})
+		r, err := backend.PrepareRecovery(ctx, backend.RecoveryOptions{Dir: dirs["n1"], Lost: []supervisor.NodeName{"n2", "n3"}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -47,7 +48,7 @@ func TestAgentFollowsRecoveredCluster(t *testing.T) {
 			t.Errorf("/readyz does not say when the hold ends: %+v", ready)
 		}
 		c.Wait("the agents to be up in the new cluster", func() bool {
-			a, err := c.Node("n1").Read(ctx, node.Query{Kind: node.QueryNodes})
+			a, err := backend.Of(c.Node("n1")).Read(ctx, backend.Query{Kind: backend.QueryNodes})
 			up := 0
 			for _, n := range a.Nodes {
 				if n.Status == "up" && slices.Contains([]supervisor.NodeName{"n1", "a1", "a2"}, n.Name) {
@@ -56,9 +57,9 @@ func TestAgentFollowsRecoveredCluster(t *testing.T) {
 			}
 			return err == nil && up == 3 && len(a.Nodes) == 3
 		})
-		a, err := c.Node("a1").Read(ctx, node.Query{Kind: node.QueryCluster})
-		if err != nil || a.Cluster.ID != r.Cluster {
-			t.Errorf("a1 asks cluster %+v, %v; the new one is %s", a.Cluster, err, r.Cluster)
+		a, err := backend.Of(c.Node("a1")).Read(ctx, backend.Query{Kind: backend.QueryCluster})
+		if err != nil || a.Cluster.ID != r.Plan().Cluster {
+			t.Errorf("a1 asks cluster %+v, %v; the new one is %s", a.Cluster, err, r.Plan().Cluster)
 		}
 	})
 }

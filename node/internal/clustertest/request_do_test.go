@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/node/internal/request"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
 	"github.com/supnode/supnode/test/await"
@@ -75,13 +77,13 @@ func TestInvalidRequestsNeverReachLog(t *testing.T) {
 				t.Errorf("%v", err)
 			}
 			var large *sup.PayloadTooLargeError
-			if err := n.StopSupervisor(ctx, "pool", strings.Repeat("because ", node.MaxRequest/8)); !errors.As(err, &large) || large.Bound != node.MaxRequest {
+			if err := n.StopSupervisor(ctx, "pool", strings.Repeat("because ", request.MaxSize/8)); !errors.As(err, &large) || large.Bound != request.MaxSize {
 				t.Errorf("too large for the log: %.100v", err)
 			}
-			if _, err := n.Do(ctx, fsm.Command{StartSupervisor: &fsm.StartSupervisor{}}, ""); code(err) != sup.CodeInvalidSpec {
+			if _, err := backend.Of(n).Do(ctx, fsm.Command{StartSupervisor: &fsm.StartSupervisor{}}, ""); code(err) != sup.CodeInvalidSpec {
 				t.Errorf("without a name: %v", err)
 			}
-			if _, err := n.Do(ctx, fsm.Command{StartChild: &fsm.StartChild{Supervisor: "none", Spec: &sup.ChildSpec{ID: "w", Behavior: "greeter"}}}, ""); code(err) != sup.CodeSupervisorNotFound {
+			if _, err := backend.Of(n).Do(ctx, fsm.Command{StartChild: &fsm.StartChild{Supervisor: "none", Spec: &sup.ChildSpec{ID: "w", Behavior: "greeter"}}}, ""); code(err) != sup.CodeSupervisorNotFound {
 				t.Errorf("defaults are not needed: %v", err)
 			}
 		}
@@ -144,7 +146,7 @@ func TestTimedOutRequestReportsWaitReason(t *testing.T) {
 		}
 		c.stop("a1")
 		await.True(t, "the group to wait for a node", func() bool {
-			a, err := c.nodes["n1"].Read(ctx, node.Query{Kind: node.QueryChild, Supervisor: "pool/sub", Child: "far"})
+			a, err := backend.Of(c.nodes["n1"]).Read(ctx, backend.Query{Kind: backend.QueryChild, Supervisor: "pool/sub", Child: "far"})
 			return err == nil && a.Child.Status == sup.StatusPending
 		})
 		for _, at := range []sup.NodeName{"n1", "n2"} {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/rpc"
@@ -51,7 +52,7 @@ func TestRemovedNodesCertificateIsRefused(t *testing.T) {
 		t.Error(why)
 	}
 	await.True(t, "a1 to be removed", func() bool {
-		_, err := c.nodes["n1"].Do(t.Context(), fsm.Command{ForgetNode: &fsm.ForgetNode{Node: "a1", Revoke: true}}, "")
+		_, err := backend.Of(c.nodes["n1"]).Do(t.Context(), fsm.Command{ForgetNode: &fsm.ForgetNode{Node: "a1", Revoke: true}}, "")
 		return err == nil
 	})
 	for range 2 {
@@ -81,10 +82,10 @@ func TestAgentRefusesARevokedCertificate(t *testing.T) {
 	c.ready()
 	c.stop("a1")
 	await.Nil(t, "a1 to be removed", func() error {
-		_, err := c.nodes["n1"].Do(t.Context(), fsm.Command{ForgetNode: &fsm.ForgetNode{Node: "a1", Revoke: true}}, "")
+		_, err := backend.Of(c.nodes["n1"]).Do(t.Context(), fsm.Command{ForgetNode: &fsm.ForgetNode{Node: "a1", Revoke: true}}, "")
 		return err
 	})
-	agent, err := c.nodes["n1"].Read(t.Context(), node.Query{Kind: node.QueryNode, Node: "a2"})
+	agent, err := backend.Of(c.nodes["n1"]).Read(t.Context(), backend.Query{Kind: backend.QueryNode, Node: "a2"})
 	expect.NoError(t, err)
 	removed, err := rpc.Open(rpc.Config{Node: "a1", Listen: "127.0.0.1:0", TLS: new(files["a1"])})
 	expect.NoError(t, err)

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/datadir/identity"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
@@ -33,7 +34,7 @@ func TestLeaseReductionLimit(t *testing.T) {
 			t.Helper()
 			var err error
 			c.Wait("the disks are fast enough for the lease", func() bool {
-				_, err = c.Node("a1").Do(ctx, fsm.Command{Set: &fsm.Set{LeaseTTL: int64(ttl), HeartbeatInterval: int64(h)}}, "")
+				_, err = backend.Of(c.Node("a1")).Do(ctx, fsm.Command{Set: &fsm.Set{LeaseTTL: int64(ttl), HeartbeatInterval: int64(h)}}, "")
 				return err == nil || !strings.Contains(err.Error(), "a write to the disk of")
 			})
 			if (err != nil) != (len(refusal) > 0) || err != nil && code(err) != sup.CodeInvalidSpec {

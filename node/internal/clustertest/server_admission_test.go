@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
@@ -40,7 +41,7 @@ func wantRefusal(ctx context.Context, t *testing.T, n *node.Node, want string, r
 // wantApplyRefused is wantRefusal for an apply and its dry run.
 func wantApplyRefused(ctx context.Context, t *testing.T, n *node.Node, want string, spec sup.Spec) {
 	t.Helper()
-	a, err := n.Read(ctx, node.Query{Kind: node.QueryChanges, Manifest: complete(spec), PullImages: true})
+	a, err := backend.Of(n).Read(ctx, backend.Query{Kind: backend.QueryChanges, Manifest: complete(spec), PullImages: true})
 	if err != nil || a.Fails == nil || !strings.Contains(a.Fails.Detail, want) {
 		t.Errorf("dry run: got %v, %v, want %q", a.Fails, err, want)
 	}
@@ -72,7 +73,7 @@ func TestChildIsNotStoppedForStartThatMustFail(t *testing.T) {
 	wantApplyRefused(ctx, t, n, `the variable "PROT" is not defined`, withTemplate("${PROT}"))
 
 	absent := appSpec(sup.ExecArgs{Bundle: sup.Digest(sup.DigestPrefix + strings.Repeat("0", 64)), Command: "./app"})
-	a, err := n.Read(ctx, node.Query{Kind: node.QueryChanges, Manifest: complete(absent), PullImages: true})
+	a, err := backend.Of(n).Read(ctx, backend.Query{Kind: backend.QueryChanges, Manifest: complete(absent), PullImages: true})
 	if err != nil || len(a.Apart) != len(a.ApartKinds) || !slices.Contains(a.ApartKinds, "missing_bundle") {
 		t.Errorf("warnings %q have the kinds %q: %v", a.Apart, a.ApartKinds, err)
 	}
@@ -119,7 +120,7 @@ func TestResumeChecksPublishedPorts(t *testing.T) {
 	await.True(t, "the port is free", func() bool { other, err = net.Listen("tcp", addr); return err == nil })
 	defer other.Close()
 	resume := fsm.Command{ResumeSupervisor: &fsm.ResumeSupervisor{Name: "pool"}}
-	if _, err := n.Do(ctx, resume, ""); err == nil || !strings.Contains(err.Error(), "cannot listen on "+addr) {
+	if _, err := backend.Of(n).Do(ctx, resume, ""); err == nil || !strings.Contains(err.Error(), "cannot listen on "+addr) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -141,10 +142,10 @@ func TestDrainKeepsChildWhoseSecretVariableIsForbiddenElsewhere(t *testing.T) {
 	succeed(t, err)
 	before, err := n.Child(ctx, appKey)
 	succeed(t, err)
-	_, err = n.Do(ctx, fsm.Command{Drain: &fsm.Drain{Node: "a1"}}, "")
+	_, err = backend.Of(n).Do(ctx, fsm.Command{Drain: &fsm.Drain{Node: "a1"}}, "")
 	succeed(t, err)
 	await.True(t, "the drain decides", func() bool {
-		a, err := n.Read(ctx, node.Query{Kind: node.QueryNode, Node: "a1"})
+		a, err := backend.Of(n).Read(ctx, backend.Query{Kind: backend.QueryNode, Node: "a1"})
 		return err == nil && (len(a.Node.Staying) > 0 || a.Node.ChildCount == 0)
 	})
 	if after, err := n.Child(ctx, appKey); err != nil || after.Incarnation != before.Incarnation {

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/internal/api/backend"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 )
@@ -21,8 +21,8 @@ func TestStartingChildShowsWhy(t *testing.T) {
 	shows := func(want string) {
 		t.Helper()
 		await.True(t, "the reason "+want, func() bool {
-			one, err := n.Read(ctx, node.Query{Kind: node.QueryChild, Supervisor: "pool", Child: "app"})
-			all, _ := n.Read(ctx, node.Query{Kind: node.QueryChildren})
+			one, err := backend.Of(n).Read(ctx, backend.Query{Kind: backend.QueryChild, Supervisor: "pool", Child: "app"})
+			all, _ := backend.Of(n).Read(ctx, backend.Query{Kind: backend.QueryChildren})
 			return err == nil && one.Child.PendingReason == want && len(all.Children) == 1 && all.Children[0].PendingReason == want
 		})
 	}
@@ -50,7 +50,7 @@ func TestStartingChildShowsWhy(t *testing.T) {
 	}()
 	c.start("a1")
 	c.ready()
-	_, err := n.Do(ctx, drain("n1"), "")
+	_, err := backend.Of(n).Do(ctx, drain("n1"), "")
 	succeed(t, err)
 	shows("waiting for a1 to download its bundle")
 }

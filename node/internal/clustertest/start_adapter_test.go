@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
@@ -30,7 +31,7 @@ func TestActorMonitorsChildrenOnOtherNodes(t *testing.T) {
 		c.ready()
 		ctx := bounded(t, await.Timeout)
 		watcher := sup.ChildSpec{ID: "watcher", Behavior: "watcher", Selector: sup.OnNode("n1")}
-		if _, err := c.nodes["n1"].Do(ctx, startSupervisor(greets("w2", `{}`, "n2"), watcher), ""); err != nil {
+		if _, err := backend.Of(c.nodes["n1"]).Do(ctx, startSupervisor(greets("w2", `{}`, "n2"), watcher), ""); err != nil {
 			t.Fatal(err)
 		}
 		first := c.child("w2").Incarnation

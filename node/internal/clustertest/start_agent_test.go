@@ -10,6 +10,7 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
@@ -58,7 +59,7 @@ func greets(id, args string, pin sup.NodeName) sup.ChildSpec {
 func (c *cluster) child(id sup.ChildID) *sup.ChildInfo {
 	c.t.Helper()
 	for _, n := range c.nodes {
-		a, err := n.Read(bounded(c.t, await.Timeout), node.Query{Kind: node.QueryChild, Supervisor: "pool", Child: id})
+		a, err := backend.Of(n).Read(bounded(c.t, await.Timeout), backend.Query{Kind: backend.QueryChild, Supervisor: "pool", Child: id})
 		if err != nil {
 			c.t.Fatal(err)
 		}
@@ -81,7 +82,7 @@ func TestGoBehaviorsAreChildren(t *testing.T) {
 		c.start("n1", "n2", "n3")
 		c.ready()
 		ctx := bounded(t, await.Timeout)
-		if _, err := c.nodes["n1"].Do(ctx, startSupervisor(greets("w1", `{"text": "hello"}`, "n1"), greets("w2", `{"text": "salut"}`, "n2")), ""); err != nil {
+		if _, err := backend.Of(c.nodes["n1"]).Do(ctx, startSupervisor(greets("w1", `{"text": "hello"}`, "n1"), greets("w2", `{"text": "salut"}`, "n2")), ""); err != nil {
 			t.Fatal(err)
 		}
 		who := func(id sup.ChildID, on sup.NodeName) greeter {
@@ -109,7 +110,7 @@ func TestGoBehaviorsAreChildren(t *testing.T) {
 			t.Errorf("last exit: %+v", exit)
 		}
 
-		_, err := c.nodes["n3"].Do(ctx, fsm.Command{StartChild: &fsm.StartChild{Supervisor: "pool", Spec: withDefaults(greets("w3", `{}`, "n3"))}}, "")
+		_, err := backend.Of(c.nodes["n3"]).Do(ctx, fsm.Command{StartChild: &fsm.StartChild{Supervisor: "pool", Spec: withDefaults(greets("w3", `{}`, "n3"))}}, "")
 		if code(err) != sup.CodeBehaviorNotFound {
 			t.Errorf("on a node without it: %v", err)
 		}
@@ -121,20 +122,20 @@ func TestGoBehaviorsAreChildren(t *testing.T) {
 			spec := greets("bad", bad.args, "n2")
 			limit := sup.Duration(300 * time.Millisecond)
 			spec.InitTimeout = &limit
-			_, err := c.nodes["n1"].Do(ctx, fsm.Command{StartChild: &fsm.StartChild{Supervisor: "pool", Spec: withDefaults(spec)}}, "")
+			_, err := backend.Of(c.nodes["n1"]).Do(ctx, fsm.Command{StartChild: &fsm.StartChild{Supervisor: "pool", Spec: withDefaults(spec)}}, "")
 			var p *sup.Problem
 			if !errors.As(err, &p) || p.Code != sup.CodeInitFailed || p.Node != "n2" || !strings.Contains(p.Detail+p.Reason, bad.detail) {
 				t.Errorf("%s: %v", bad.args, err)
 			}
 		}
 
-		if _, err := c.nodes["n3"].Do(ctx, fsm.Command{TerminateChild: &fsm.TerminateChild{Key: sup.Key{Supervisor: "pool", Child: "w2"}}}, ""); err != nil {
+		if _, err := backend.Of(c.nodes["n3"]).Do(ctx, fsm.Command{TerminateChild: &fsm.TerminateChild{Key: sup.Key{Supervisor: "pool", Child: "w2"}}}, ""); err != nil {
 			t.Fatal(err)
 		}
 		if err := burst.Cast(context.Background(), c.nodes["n2"].Ref("pool", "w2"), "x"); !errors.Is(err, actor.ErrGone) {
 			t.Errorf("a cast to a child that was stopped: %v", err)
 		}
-		if n := c.nodes["n2"].Actors().Stats().Actors; n != 0 {
+		if n := backend.Of(c.nodes["n2"]).Actors().Stats().Actors; n != 0 {
 			t.Errorf("n2 still has %d actors", n)
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"syscall"
 
+	"github.com/supnode/supnode/internal/api/phrase"
 	"github.com/supnode/supnode/node/internal/agent"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -70,7 +71,7 @@ func (r *Runner) reportExit(t *task, status syscall.WaitStatus, fenced bool) {
 	case succeeded:
 		e.Detail, e.Cause = t.hint(), describeStatus(status)
 	case e.LeftProcesses && t.spawn.Attempt != nil: // a scheduled run
-		e.Detail += sup.BackgroundKilled
+		e.Detail += phrase.BackgroundKilled
 	}
 	if t.exit.tail != nil {
 		e.Output = t.exit.tail.lines()

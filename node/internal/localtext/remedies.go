@@ -19,17 +19,17 @@ var remedies = strings.NewReplacer(
 	"correct node.name, or use a different node.data_dir", "pass that name to node.Start, or use a different directory",
 	"resume it with `supnode restart`", "call Handle.Resume",
 	"delete it with `supnode rm`", "call Handle.Purge",
+	"`supnode raft recover", "`go run github.com/supnode/supnode/cmd/supnode raft recover",
 	"restart supnode on", "restart the program of",
 	"node.data_dir", "data directory",
 )
 
 // functions holds the Go equivalents of the commands that messages about actors name.
 var functions = map[string]string{
-	"children alarms list": "node.AlarmsQuery",
+	"children alarms list": "Node.Alarms",
 	"cluster upgrade":      "Node.Upgrade",
 	"logs":                 "the program's log",
 	"ps":                   "Handle.Children",
-	"raft recover":         "node.PrepareRecovery",
 	"restart":              "Handle.RestartChild",
 	"rm":                   "Handle.TerminateChild",
 	"rollback":             "Handle.Rollback",

@@ -7,9 +7,6 @@ import (
 	"github.com/supnode/supnode/internal/api/reqctx"
 )
 
-// DefaultLeaderTimeout is how long a request waits for a leader unless its context says otherwise.
-const DefaultLeaderTimeout = 10 * time.Second
-
 // WithLeaderTimeout sets how long requests made with ctx wait for a leader.
 func WithLeaderTimeout(ctx context.Context, d time.Duration) context.Context {
 	return reqctx.WithLeaderTimeout(ctx, d)
@@ -20,5 +17,5 @@ func LeaderTimeout(ctx context.Context) time.Duration {
 	if d, ok := reqctx.LeaderTimeout(ctx); ok {
 		return d
 	}
-	return DefaultLeaderTimeout
+	return reqctx.DefaultLeaderTimeout
 }

@@ -18,7 +18,7 @@ import (
 // does not list.
 func TestNewServerFindsOthersInState(t *testing.T) {
 	t.Parallel()
-	f := fsm.NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) })
+	f := fsm.Options{}.NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) })
 	b, err := fsm.Encode(fsm.Entry{Commands: []fsm.Command{{Register: &fsm.Register{Node: "n2", ID: "2", Addr: "10.0.0.2:7101", Level: format.Version}}}}, 1)
 	if err != nil {
 		t.Fatal(err)

@@ -39,7 +39,7 @@ func TestReplayKeepsEverythingBeforeStalledEntry(t *testing.T) {
 		log, tick := raft.NewInmemStore(), fsm.Command{Tick: &fsm.Tick{}}
 		stop := fsm.Command{Request: &fsm.Request{Key: "k"}, StopSupervisor: &fsm.StopSupervisor{Name: "shop"}}
 		for i, c := range []fsm.Command{tick, stop, tick, tick, stop} {
-			b, err := fsm.Encode(fsm.Entry{Commands: []fsm.Command{c}})
+			b, err := fsm.Encode(fsm.Entry{Commands: []fsm.Command{c}}, 1)
 			if err = errors.Join(err, log.StoreLog(&raft.Log{Index: uint64(i + 1), Term: 1, Data: b})); err != nil {
 				t.Fatal(err)
 			}

@@ -19,7 +19,7 @@ import (
 // contains the index that Raft expects.
 func TestF2CommitsAreKnownBeforeTheyAreApplied(t *testing.T) {
 	t.Parallel()
-	f := fsm.NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) })
+	f := fsm.Options{}.NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) })
 	a := newApplier(f, newLogUsage(), newDigester())
 	defer a.close()
 	tick := func(index uint64) *raft.Log {

@@ -64,7 +64,7 @@ func (d diskImage) write(t *testing.T) (dir string) {
 		sink, err := st.Snapshots().Create(raft.SnapshotVersionMax, at.Index, at.Term, conf, 1, addresses)
 		must(t, err)
 		created = time.Now().UnixMilli()
-		empty, err := fsm.NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) }).Snapshot()
+		empty, err := fsm.Options{}.NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) }).Snapshot()
 		must(t, err)
 		must(t, errors.Join(empty.Persist(sink), sink.Close()))
 	}

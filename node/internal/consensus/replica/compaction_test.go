@@ -208,12 +208,12 @@ func TestLogIsKeptWhileSnapshotWouldNotLoad(t *testing.T) {
 func TestDigestsDoNotDependOnBatching(t *testing.T) {
 	var logs []*raft.Log
 	for i := range uint64(3 * digestStride) {
-		b, _ := fsm.Encode(fsm.Entry{Clock: int64(i) * int64(digestPeriod) / 100, Commands: []fsm.Command{{Tick: &fsm.Tick{}}}})
+		b, _ := fsm.Encode(fsm.Entry{Clock: int64(i) * int64(digestPeriod) / 100, Commands: []fsm.Command{{Tick: &fsm.Tick{}}}}, 1)
 		logs = append(logs, &raft.Log{Index: i + 1, Data: b})
 	}
 	sums := map[uint64]bool{}
 	for _, size := range []int{1, 7, len(logs)} {
-		a := &applier{FSM: fsm.NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) }), digester: newDigester()}
+		a := &applier{FSM: fsm.Options{}.NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) }), digester: newDigester()}
 		for batch := range slices.Chunk(logs, size) {
 			a.applyAndSample(batch)
 		}

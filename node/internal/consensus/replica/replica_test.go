@@ -17,7 +17,7 @@ import (
 // caught up.
 func TestServerLagsUntilItKnowsOfItsOwnRegistration(t *testing.T) {
 	t.Parallel()
-	r := &Replica{id: "n1", FSM: fsm.NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) })}
+	r := &Replica{id: "n1", FSM: fsm.Options{}.NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) })}
 	index := uint64(0)
 	apply := func(c fsm.Command) {
 		t.Helper()

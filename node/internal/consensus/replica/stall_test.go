@@ -17,7 +17,7 @@ import (
 
 func commandEntry(t *testing.T, index uint64, commands ...fsm.Command) *raft.Log {
 	t.Helper()
-	b, err := fsm.Encode(fsm.Entry{Commands: commands})
+	b, err := fsm.Encode(fsm.Entry{Commands: commands}, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +45,7 @@ func TestStalledEntryIsLogged(t *testing.T) {
 		var out strings.Builder
 		stop := make(chan struct{})
 		time.AfterFunc(2*time.Minute+StallInterval*5/2, func() { close(stop) })
-		WatchStalls(applyingFunc(applying), StallInterval, stop, (&applier{FSM: fsm.NewFSM(hclog.New(&hclog.LoggerOptions{Output: &out}), nil)}).logStall)
+		WatchStalls(applyingFunc(applying), StallInterval, stop, (&applier{FSM: fsm.Options{}.NewFSM(hclog.New(&hclog.LoggerOptions{Output: &out}), nil)}).logStall)
 		for want, n := range map[string]int{"\n": 2, `index=42 command="StartChild shop/web, Tick"`: 2, "elapsed=20s": 1, "--before 42": 2, "secret": 0} {
 			if strings.Count(out.String(), want) != n {
 				t.Errorf("want %q %d times in:\n%s", want, n, &out)
@@ -57,7 +57,7 @@ func TestStalledEntryIsLogged(t *testing.T) {
 func TestPanickingEntryIsLogged(t *testing.T) {
 	var out strings.Builder
 	a := &applier{
-		FSM:   fsm.NewFSM(hclog.New(&hclog.LoggerOptions{Output: &out}), nil),
+		FSM:   fsm.Options{}.NewFSM(hclog.New(&hclog.LoggerOptions{Output: &out}), nil),
 		usage: newLogUsage(), work: make(chan func(), 1),
 	}
 	a.ApplyBatch([]*raft.Log{commandEntry(t, 1, fsm.Command{Tick: &fsm.Tick{}}), commandEntry(t, 2, fsm.Command{})})

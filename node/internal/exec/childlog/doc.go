@@ -7,44 +7,17 @@ import (
 	"context"
 	"time"
 
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/node/internal/guardian"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Query selects part of a child's output.
-type Query struct {
-	Supervisor sup.Name
-	Child      sup.ChildID
-	Node       sup.NodeName // read only this node; default: where the child runs or last ran
-	Lines      int          // begin that many lines before the end; at most guardian.MaxLogLines
-	After      string       // resume at a Piece's After; overrides Lines
-	Follow     bool         // wait for new output, on any node
-	NoWait     bool         // with Follow: return a keepalive immediately instead of waiting for output
-	Times      bool         // prefix each line with its timestamp
-	Run        uint64       // read only this run of a scheduled child, on the nodes of its attempts
-	AllNodes   bool         // merge the logs of all nodes by time, unless Node, Run or After is set
-
-	// Access selects the access log of the routes in the top-level Supervisor, or of all requests if that is
-	// empty. Only Node, Lines, After and Follow apply to it.
-	Access bool
-}
-
-// Piece is output, a note about the child, or a keepalive.
-type Piece struct {
-	Data        []byte
-	Note        string
-	Node        sup.NodeName // where Data was read
-	Incarnation uint64       // that ran there
-	// After is the position at which to resume. If it is empty, the previous position still
-	// applies.
-	After string
-}
-
-// Reader reads a log piece by piece.
-type Reader interface {
-	// Next returns the next piece, or io.EOF. An idle stream yields a keepalive every few seconds.
-	Next(ctx context.Context) (Piece, error)
-}
+// The types of a read, which the HTTP API shares.
+type (
+	Query  = backend.LogQuery
+	Piece  = backend.LogPiece
+	Reader = backend.LogReader
+)
 
 // Wait is the long-poll timeout of a read.
 const Wait = time.Second

@@ -1,4 +1,4 @@
-package admin
+package httpserver
 
 import (
 	"context"
@@ -74,7 +74,8 @@ func (s *Server) Certificates() []reload.Certificate {
 	return s.pair.certificates()
 }
 
-func (s *Server) reloadError() error {
+// ReloadError returns why the changed files of the certificate are not in use, if so.
+func (s *Server) ReloadError() error {
 	if s == nil || s.pair == nil {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package node
+package backend
 
 import (
 	"fmt"
@@ -46,8 +46,8 @@ const QuerySchedules QueryKind = "schedules"
 // QuerySecrets reads the names and users of secrets, but never their values; see SecretsQuery.
 const QuerySecrets QueryKind = "secrets"
 
-// queryAlarms reads the alarms of actors. AlarmsQuery builds it.
-const queryAlarms QueryKind = "alarms"
+// QueryAlarms reads the alarms of actors. AlarmsQuery builds it.
+const QueryAlarms QueryKind = "alarms"
 
 // Query is a read of the replicated state.
 type Query struct {
@@ -93,7 +93,7 @@ type Query struct {
 // AlarmsQuery returns the query for the alarms and undelivered durable messages of a child, or for a page
 // of those of a supervisor if k.Child is empty.
 func AlarmsQuery(k sup.Key, after string) Query {
-	return Query{Kind: queryAlarms, Alarms: &k, After: after}
+	return Query{Kind: QueryAlarms, Alarms: &k, After: after}
 }
 
 // SchedulesQuery selects one schedule with its history, those of one supervisor if k.Child is empty,
@@ -159,7 +159,29 @@ func (a *Answer) Export() (sup.Export, error) {
 // Discreet redacts the fields that only operators may see.
 func (a *Answer) Discreet() { redact.Output(a) }
 
-func (a *Answer) addWarnings(warnings []warning.Warning) {
+// AddWarnings appends the warnings of a preview.
+func (a *Answer) AddWarnings(warnings []warning.Warning) {
 	messages, kinds := warning.Split(warnings)
 	a.Apart, a.ApartKinds = append(a.Apart, messages...), append(a.ApartKinds, kinds...)
 }
+
+// Place is the location of a child, as returned for QueryPlace.
+type Place struct {
+	Status      sup.Status   `json:"status"`
+	Reason      string       `json:"reason,omitempty"`      // why the child is pending
+	Node        sup.NodeName `json:"node,omitempty"`        // set while running
+	Addr        string       `json:"addr,omitempty"`        // RPC address of Node
+	Incarnation uint64       `json:"incarnation,omitempty"` // set while running
+	// Assigned is the incarnation that is starting or stopping on Node.
+	Assigned uint64 `json:"assigned,omitempty" since:"3"`
+	// OnDemand means that a message activates the child if it is passive.
+	OnDemand bool `json:"on_demand,omitempty" since:"3"`
+	// Failure is the cause of the last exit, if it was a failure and the child is not running.
+	Failure string `json:"failure,omitempty" output:"mask" since:"4"`
+}
+
+// MaxPage bounds the children or events of one Answer.
+const MaxPage = 1000
+
+// MaxPageBytes is the approximate JSON size limit of one Answer. A page may exceed it by one item.
+const MaxPageBytes = 512 << 10
