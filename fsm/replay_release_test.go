@@ -22,6 +22,9 @@ import (
 // recorderSources are added to the tests of the release's package fsm.
 var recorderSources = []string{"replay_record_test.go", "testdata/release/recorder_test.go"}
 
+// releasedImports gives the packages that have moved since the last release their former paths.
+var releasedImports = strings.NewReplacer("/internal/format/fastcbor", "/internal/fastcbor")
+
 // The files in the directory of a releasedCode.
 const recorderProgram, generatedLogs = "recorder", "logs.gob"
 
@@ -79,8 +82,8 @@ func (c *releasedCode) generate(dir string) {
 	c.check(c.Extract(source))
 	pkg := filepath.Join(source, "fsm")
 	for _, path := range recorderSources {
-		text := bytes.TrimPrefix(c.readFile(path), []byte("//go:build integration\n"))
-		c.check(os.WriteFile(filepath.Join(pkg, filepath.Base(path)), text, 0o644))
+		text := strings.TrimPrefix(string(c.readFile(path)), "//go:build integration\n")
+		c.check(os.WriteFile(filepath.Join(pkg, filepath.Base(path)), []byte(releasedImports.Replace(text)), 0o644))
 	}
 	world := filepath.Join(pkg, "world_test.go")
 	renamed := bytes.Replace(c.readFile(world), []byte("func newWorldOf("), []byte("func releasedNewWorldOf("), 1)

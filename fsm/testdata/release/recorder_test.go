@@ -1,6 +1,6 @@
 package fsm
 
-// This file is compiled only into the tests of the last release, and uses the helpers of that release.
+// This file is compiled only into the tests of the last release, and uses its helpers and import paths.
 // See TestLastReleaseReplays.
 
 import (
@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/supnode/supnode/internal/format"
+	"github.com/supnode/supnode/format"
 )
 
 const (
