@@ -80,16 +80,11 @@ func (b *bench) build(ctx context.Context) (err error) {
 	return err
 }
 
-// buildReleasedActorNode compiles the current harness against the last release, so that both
-// versions run the same workload.
+// buildReleasedActorNode compiles the last release's own harness. The current one imports internal
+// packages, which may have changed since.
 func buildReleasedActorNode(ctx context.Context, dir string) (string, error) {
 	source, program := filepath.Join(dir, releaseSource), filepath.Join(dir, "released-actornode")
-	err := errors.Join(os.Mkdir(source, 0o755), lastRelease.Extract(source))
-	for _, pkg := range []string{"bench", "node/internal/loadgen", "internal/host/reload"} { // the generator sets reload.Interval
-		harness := filepath.Join(source, pkg)
-		err = errors.Join(err, os.RemoveAll(harness), os.CopyFS(harness, os.DirFS(pkg)))
-	}
-	if err != nil {
+	if err := errors.Join(os.Mkdir(source, 0o755), lastRelease.Extract(source)); err != nil {
 		return "", err
 	}
 	return program, buildProgram(ctx, source, actorNodePackage, program)

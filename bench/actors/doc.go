@@ -3,5 +3,6 @@
 // in a memory-mapped file, which is cheap enough for 100,000 of them.
 //
 // A node process is the calling program, whose main must call Main if IsNode reports true, or a build
-// of ./actornode. The package also compiles against the last release, so it may use only released API.
+// of ./actornode. The benchmark also drives the last release's build of that program, so keep the
+// requests that it accepts, and their workloads, as they are.
 package actors
