@@ -90,8 +90,7 @@ func TestRollingUpgradeAndDowngrade(t *testing.T) {
 		if err := n.Term(); err != nil && !errors.Is(err, cluster.ErrNotRunning) {
 			t.Fatal(err)
 		}
-		// The released version exits with status 70 when its disk is so slow that it appears hung.
-		if status, err := n.Wait(ctx); err != nil || status != 0 && (status != 70 || n.Program() != old) {
+		if status, err := n.Wait(ctx); err != nil || status != 0 {
 			t.Fatalf("%s exited with status %d, %v", name, status, err)
 		}
 		n.Binary = binary

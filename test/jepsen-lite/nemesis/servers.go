@@ -70,10 +70,6 @@ func (s *Target) Resize(ctx context.Context, servers int) error {
 	}
 }
 
-// exitRaftStalled is the released version's exit status when its disk is so slow that it appears
-// hung.
-const exitRaftStalled = 70
-
 // upgrade performs a rolling upgrade to this version and finalizes it.
 func upgrade() Fault {
 	return Fault{Name: "upgrade", About: "upgrade from the last release, one node at a time", Released: true, Work: 5 * time.Second,
@@ -84,12 +80,8 @@ func upgrade() Fault {
 			for _, name := range names {
 				w.Victims = append(w.Victims, name)
 				n := s.Cluster.Node(name)
-				err := n.Leave(ctx)
-				old := (*cluster.StatusError)(nil)
-				switch {
-				case err == nil, errors.Is(err, cluster.ErrNotRunning): // the checker decides whether the exit is acceptable
-				case errors.As(err, &old) && old.Status == exitRaftStalled:
-				default:
+				// If the node has exited before, the checker decides whether that is acceptable.
+				if err := n.Leave(ctx); err != nil && !errors.Is(err, cluster.ErrNotRunning) {
 					return w, err
 				}
 				n.Binary = s.Program

@@ -122,8 +122,8 @@ func newStage(ctx context.Context, o Options) (s *Stage, err error) {
 	}
 	nodes := cmp.Or(o.Nodes, 3)
 	s.Cluster, err = cluster.New(cluster.Config{Binary: o.Binary, Dir: o.Dir, Nodes: nodes, Spare: maxNodes - nodes, Timing: o.Timing, FastFailover: o.FastFailover,
-		Proxied: o.Proxied, Disks: o.Disks, Allow: []string{o.Child}, Uploads: o.Released == "", Secrets: o.Released == "",
-		Volumes: o.Released == "", LogLevel: o.LogLevel, Log: o.Log, OnExit: o.OnExit})
+		Proxied: o.Proxied, Disks: o.Disks, Allow: []string{o.Child}, Uploads: true, Secrets: true,
+		Volumes: true, LogLevel: o.LogLevel, Log: o.Log, OnExit: o.OnExit})
 	if err != nil {
 		return nil, errors.Join(err, s.Register.Close())
 	}
