@@ -285,7 +285,7 @@ func (c *Cluster) Wait(what string, holds func() bool) {
 func (c *Cluster) close() {
 	printed := !c.t.Failed()
 	for name, n := range c.nodes {
-		if a, err := backend.Of(n).Read(context.Background(), backend.Query{Kind: backend.QueryEvents, Stale: true}); !printed && err == nil {
+		if a, err := backend.Of(n.Node).Read(context.Background(), backend.Query{Kind: backend.QueryEvents, Stale: true}); !printed && err == nil {
 			printed = true
 			events, _ := json.MarshalIndent(a.Events, "", " ")
 			c.t.Logf("events on %s: %s", name, events)
