@@ -38,11 +38,13 @@ func TestPipedSecret(t *testing.T) {
 		{"pw\n", "pw\n", ""},
 		{"pw\r\n", "pw\n", "removed"},
 		{"\ufeffpw", "pw", "removed"},
-		{"\xff\xfep\x00w\x00\r\x00\n\x00", "pw\n", "removed"},
+		{"\xff\xfep\x00w\x00\r\x00\n\x00", "\xff\xfep\x00w\x00\r\x00\n\x00", "UTF-16"},
+		{"pw\r", "pw\n", "removed"},
+		{"\ufeff\x91\r\n", "\ufeff\x91\r\n", ""},
 		{"pw \r\n", "pw \n", "spaces"},
 		{"pw\n\n", "pw\n\n", "blank lines"},
 		{"a\r\nb\r\n", "a\r\nb\r\n", "Windows"},
-		{"\xff\xfe\x91\x52\x17\x80", "\xff\xfe\x91\x52\x17\x80", ""},
+		{"\xff\xfe\x91\x52\x17\x80", "\xff\xfe\x91\x52\x17\x80", "UTF-16"},
 		{"\x01\x02\r\n", "\x01\x02\r\n", ""},
 	} {
 		for raw, want := range map[bool]string{false: c.want, true: c.in} {
@@ -99,5 +101,31 @@ func TestSecretAtThePrompt(t *testing.T) {
 				t.Errorf("%d bytes are left for the shell, or the echo is still off", left)
 			}
 		})
+	}
+}
+
+func TestBackupPasswordInAnotherEncodingIsRefused(t *testing.T) {
+	setUp := func(file string) (sent, stderr string) {
+		requests := make(chan []byte, 1)
+		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Method != http.MethodGet {
+				body, _ := io.ReadAll(r.Body)
+				requests <- body
+			}
+			io.WriteString(w, `{}`)
+		}))
+		var errs bytes.Buffer
+		args := []string{"backups", "setup", "s3:bucket", "--env-file", "-", "--addr", s.URL}
+		new(Program).Run(t.Context(), args, IO{In: strings.NewReader(file), Out: io.Discard, Err: &errs})
+		s.Close()
+		close(requests)
+		return string(<-requests), errs.String()
+	}
+	sent, stderr := setUp("# caf\xe9\r\nRESTIC_PASSWORD=gr\xfc\xdfe\r\n")
+	if sent != "" || !strings.Contains(stderr, "line 2: this is not UTF-8") || !strings.Contains(stderr, "U+FFFD") {
+		t.Errorf("a password in Windows-1252: sent %q and printed %q, want a refusal with the line and the remedy", sent, stderr)
+	}
+	if sent, stderr := setUp("# caf\xe9\r\nRESTIC_PASSWORD=sesame\r\n"); !strings.Contains(sent, `"sesame"`) {
+		t.Errorf("a comment in Windows-1252: sent %q and printed %q, want the password to be sent", sent, stderr)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"math/big"
 	"net"
@@ -175,24 +176,18 @@ func (ca *CA) Renew(name sup.NodeName) (path string, until time.Time, err error)
 	if err != nil {
 		return path, until, fmt.Errorf("renew %s: %w", name, err)
 	}
-	blocks := []*pem.Block{{Type: "CERTIFICATE", Bytes: der}}
-	for _, more := range old[1:] {
-		blocks = append(blocks, &pem.Block{Type: "CERTIFICATE", Bytes: more.Raw})
-	}
-	next := path + ".new"
-	_ = os.Remove(next) // left by an interrupted renewal
-	if err := writeNew(next, 0o644, blocks...); err != nil {
-		return path, until, err
-	}
 	if name == CAName {
 		if ca.cert, err = x509.ParseCertificate(der); err != nil {
 			return path, until, fmt.Errorf("renew %s: %w", name, err)
 		}
 	}
-	if err := os.Rename(next, path); err != nil {
-		return path, until, err
-	}
-	return path, t.NotAfter, durable.Sync(path)
+	return path, t.NotAfter, durable.Replace(path, 0o644, func(w io.Writer) error {
+		err := pem.Encode(w, &pem.Block{Type: "CERTIFICATE", Bytes: der})
+		for _, more := range old[1:] {
+			err = errors.Join(err, pem.Encode(w, &pem.Block{Type: "CERTIFICATE", Bytes: more.Raw}))
+		}
+		return err
+	})
 }
 
 func caTemplate(valid time.Duration) (*x509.Certificate, error) {

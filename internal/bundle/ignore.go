@@ -14,8 +14,7 @@ import (
 
 	"github.com/moby/patternmatcher"
 	"github.com/moby/patternmatcher/ignorefile"
-
-	"github.com/supnode/supnode/internal/textutil"
+	"github.com/supnode/supnode/internal/textutil/textfile"
 )
 
 // IgnoreFile lists the paths that are left out of a directory's bundle, in .dockerignore syntax.
@@ -47,9 +46,8 @@ func readIgnoreFile(dir string) (ignoreRules, error) {
 }
 
 func parseIgnoreFile(text []byte) (r ignoreRules, err error) {
-	if clean, err := textutil.Text(text); err == nil { // otherwise it may match names in a legacy encoding
-		text = clean
-	} else if errors.Is(err, textutil.ErrUTF16) {
+	text, err = textfile.Decode(text) // a pattern may match names in a legacy encoding
+	if err != nil {
 		return r, err
 	}
 	patterns, err := ignorefile.ReadAll(bytes.NewReader(text))

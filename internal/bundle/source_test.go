@@ -169,6 +169,7 @@ func TestIgnoreFileAsPeopleWriteIt(t *testing.T) {
 	want := must(Open(writeTree(t, map[string]string{"app": ""})))
 	for text, problem := range map[string]string{
 		"\xff\xfel\x00o\x00g\x00\r\x00\n\x00": "", "\ufefflog/\r\n": "", "x\rlog\r": "", "# caf\xe9\n  # note\n/log": "",
+		"#\x00\xe5\x65\n\x00l\x00o\x00g\x00": "NUL byte", "\xe5\x65\x2c\x67\n\x00l\x00o\x00g\x00": "NUL byte",
 		`log\old`: "backslash", `log\`: "backslash", "log # old": "own line", "[log": "`[log` is invalid",
 	} {
 		got, err := Open(writeTree(t, map[string]string{"app": "", "log/old": "", IgnoreFile: text}))

@@ -24,7 +24,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/compose/vars"
 	"github.com/supnode/supnode/cli/internal/compose/yamltree"
 	"github.com/supnode/supnode/internal/manifest/yamlfile"
-	"github.com/supnode/supnode/internal/textutil"
+	"github.com/supnode/supnode/internal/textutil/textfile"
 )
 
 // File is a Compose file that the user has named.
@@ -63,7 +63,7 @@ func (p *Project) Config() *types.Project { return p.config }
 
 // Detect reports whether text is a Compose file rather than a manifest or a node's config file.
 func Detect(text []byte) bool {
-	text, _ = textutil.Text(text) // the parser of manifests explains an error
+	text, _ = textfile.Text(text) // the parser of manifests explains an error
 	docs := yamltree.Documents("", text)
 	has := func(keys ...string) bool {
 		return slices.ContainsFunc(keys, func(key string) bool { return len(docs[0].Children(key)) > 0 })
@@ -95,7 +95,7 @@ func Load(ctx context.Context, o Options) (*Project, error) {
 		if len(f.Content) > yamlfile.MaxSize {
 			return nil, fmt.Errorf("%s is larger than %d bytes", f.Name, yamlfile.MaxSize)
 		}
-		text, err := textutil.Text(f.Content)
+		text, err := textfile.Text(f.Content)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", f.Name, err)
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/compose/vars"
 	"github.com/supnode/supnode/cli/internal/compose/yamltree"
 	"github.com/supnode/supnode/internal/manifest/yamlfile"
-	"github.com/supnode/supnode/internal/textutil"
+	"github.com/supnode/supnode/internal/textutil/textfile"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -73,7 +73,7 @@ func (s *sources) open(path entry) (docs []entry, first bool) {
 		return docs, false
 	}
 	text, _ := yamlfile.Read(name) // compose-go reports errors
-	text, _ = textutil.Text(text)
+	text, _ = textfile.Text(text)
 	s.opened[name] = yamltree.Documents(name, text)
 	return s.opened[name], true
 }

@@ -3,6 +3,7 @@ package datacmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/eventline"
 	"github.com/supnode/supnode/cli/internal/session"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/manifest/envfile"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -74,7 +76,11 @@ func (c *command) setUpBackups(ctx context.Context, repository, envFile string, 
 	if envFile == "" {
 		return session.Usagef("pass --env-file with a file that sets RESTIC_PASSWORD and the storage's keys")
 	}
-	env, err := c.readEnvFile(envFile, "")
+	env, err := c.readEnvFile(envFile, "", envfile.ParseUTF8)
+	if errors.Is(err, envfile.ErrNotUTF8) {
+		return fmt.Errorf("%s: %w. If supnode 0.12 or earlier created the repository with this file, also write the character "+
+			"U+FFFD (\uFFFD) in place of each letter of the password that is not ASCII, as that release did", envFile, err)
+	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", envFile, err)
 	} else if env["RESTIC_REPOSITORY"] == repository { // the same file can serve restic itself

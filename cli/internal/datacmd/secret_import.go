@@ -27,7 +27,7 @@ func (c *command) secretsImport() *cobra.Command {
 			"manifest. FILE may be - for standard input. Nothing is stored if a line is invalid or ambiguous.",
 		Example: "  supnode secrets import .env.production --prefix shop-",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			values, err := c.readEnvFile(args[0], prefix)
+			values, err := c.readEnvFile(args[0], prefix, envfile.Parse)
 			if err != nil {
 				return session.Usagef("%s: %w; no secret was changed", args[0], err)
 			}
@@ -38,9 +38,12 @@ func (c *command) secretsImport() *cobra.Command {
 	return cmd
 }
 
+// envParser is envfile.Parse or envfile.ParseUTF8.
+type envParser func(text []byte, warn func(line int, problem string)) ([]string, error)
+
 // readEnvFile returns the variables that have a value. It refuses the lines about which env_file only
 // warns, because nobody can read a secret back to check it.
-func (c *command) readEnvFile(name, prefix string) (map[string]string, error) {
+func (c *command) readEnvFile(name, prefix string, parse envParser) (map[string]string, error) {
 	text, err := c.ReadFile(name, envfile.MaxSize)
 	if err != nil {
 		return nil, cmp.Or(errors.Unwrap(err), err) // the caller names the file
@@ -48,7 +51,7 @@ func (c *command) readEnvFile(name, prefix string) (map[string]string, error) {
 		return nil, fmt.Errorf("it exceeds %s", supervisor.Size(envfile.MaxSize))
 	}
 	var ambiguous []error
-	entries, err := envfile.Parse(text, func(line int, problem string) {
+	entries, err := parse(text, func(line int, problem string) {
 		ambiguous = append(ambiguous, fmt.Errorf("line %d: %s", line, problem))
 	})
 	if err := errors.Join(append(ambiguous, err)...); err != nil {

@@ -18,7 +18,6 @@ import (
 
 	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/session"
-	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -52,12 +51,17 @@ func (c *command) readSecret(ctx context.Context, name string, raw bool) (value 
 	return value, nil
 }
 
-// cleanSecret converts one line of text to plain UTF-8. It changes no other value, because a program
-// may need its exact bytes, but the note points out what is probably unintended.
+// cleanSecret removes a byte order mark and a carriage return from one line of UTF-8. It decodes nothing,
+// because a random key can begin with a mark, but the note points out what is probably unintended.
 func cleanSecret(value []byte) (clean []byte, note string) {
-	text, err := textutil.Text(value)
-	// Random bytes can begin like UTF-16, but text in it has many zeros.
-	if err != nil || bytes.ContainsFunc(text, isControl) || !utf8.Valid(value) && 4*bytes.Count(value, []byte{0}) < len(value) {
+	if bytes.HasPrefix(value, []byte("\xff\xfe")) || bytes.HasPrefix(value, []byte("\xfe\xff")) {
+		return value, "warning: the value begins with the byte order mark of UTF-16, and is stored as it is; if it is text, save it as UTF-8"
+	}
+	text := bytes.ReplaceAll(bytes.TrimPrefix(value, []byte("\ufeff")), []byte("\r\n"), []byte("\n"))
+	if rest, found := bytes.CutSuffix(text, []byte("\r")); found { // a shell has removed the line feed
+		text = append(rest, '\n')
+	}
+	if !utf8.Valid(text) || bytes.ContainsFunc(text, isControl) {
 		return value, ""
 	}
 	line, changed := bytes.TrimSuffix(text, []byte("\n")), !bytes.Equal(text, value)

@@ -7,7 +7,6 @@ import (
 	"io"
 	"math"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -149,29 +148,6 @@ func (c *command) printBackup(out io.Writer, b backup) error {
 	})
 }
 
-// replaceFile writes a file atomically, with mode 0600.
-func replaceFile(path string, write func(*os.File) error) error {
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-") // 0600
-	if named := (*os.PathError)(nil); errors.As(err, &named) {
-		return fmt.Errorf("cannot write %s: %w", path, named.Err)
-	}
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name()) // a no-op after the rename
-	err = write(f)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(f.Name(), path); err != nil {
-		return fmt.Errorf("cannot replace %s: %w", path, errors.Unwrap(err))
-	}
-	return durable.Sync(path)
-}
-
 // writeBackup writes a backup to path and returns where to print the summary. Regular files are replaced
 // atomically; standard output, pipes and devices are written in place.
 func (c *command) writeBackup(path string, write func(io.Writer) error) (summary io.Writer, err error) {
@@ -186,5 +162,5 @@ func (c *command) writeBackup(path string, write func(io.Writer) error) (summary
 		}
 		return c.Out, errors.Join(write(f), f.Close())
 	}
-	return c.Out, replaceFile(path, func(f *os.File) error { return write(f) })
+	return c.Out, durable.Replace(path, 0o600, write)
 }

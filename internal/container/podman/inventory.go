@@ -75,12 +75,8 @@ func orNow(t time.Time) time.Time {
 // save requires e.mu.
 func (e *Engine) save() {
 	path := filepath.Join(e.config.DataDir, inventoryFile)
-	text, _ := json.Marshal(e.inventory) // it holds only strings and times
-	err := os.WriteFile(path+".new", text, 0o600)
-	if err == nil {
-		err = os.Rename(path+".new", path)
-	}
-	if err != nil {
+	text, _ := json.Marshal(e.inventory)                          // it holds only strings and times
+	if err := durable.WriteFileUnsynced(path, text); err != nil { // starts and probes wait for e.mu
 		e.config.Log.Warn("cannot save the list of pulled images", "error", err)
 	}
 }

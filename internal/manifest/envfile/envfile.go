@@ -10,8 +10,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
-	"github.com/supnode/supnode/internal/textutil"
+	"github.com/supnode/supnode/internal/textutil/textfile"
 	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
 )
@@ -65,27 +66,38 @@ func readRegular(path string, most int64) ([]byte, error) {
 // Parse parses the format described in docs/guides/exec.md. It calls warn for entries that systemd,
 // Docker or a shell would read differently.
 func Parse(text []byte, warn func(line int, problem string)) ([]string, error) {
-	return parse(text, isEnvName, warn)
+	return parse(text, syntax{isName: isEnvName}, warn)
 }
 
-func parse(text []byte, isName func(string) bool, warn func(line int, problem string)) (env []string, err error) {
-	clean, err := textutil.Text(text)
-	if at := (*textutil.NotUTF8)(nil); errors.As(err, &at) { // a secret may be binary
-		clean, err = bytes.TrimPrefix(text, []byte("\ufeff")), nil
-	}
+// ErrNotUTF8 is wrapped by the error of ParseUTF8.
+var ErrNotUTF8 = errors.New(textfile.NotUTF8)
+
+// ParseUTF8 is Parse for variables that are sent as JSON, which cannot carry other bytes.
+func ParseUTF8(text []byte, warn func(line int, problem string)) ([]string, error) {
+	return parse(text, syntax{isName: isEnvName, onlyUTF8: true}, warn)
+}
+
+// syntax holds the rules in which the kinds of files differ.
+type syntax struct {
+	isName   func(string) bool
+	onlyUTF8 bool
+}
+
+func parse(text []byte, rules syntax, warn func(line int, problem string)) (env []string, err error) {
+	clean, err := textfile.Decode(text) // a value may be binary
 	if err != nil {
 		return nil, err
 	}
-	p := parser{rest: clean, line: 1, isName: isName}
+	p := parser{rest: clean, line: 1, isName: rules.isName}
 	for warnings := 0; len(p.rest) > 0; {
 		at := p.line
 		p.warning = ""
 		entry, why := p.entry()
-		if strings.ContainsRune(entry, 0) {
-			why = "the value contains a NUL byte"
-		}
 		if why != "" {
 			return nil, fmt.Errorf("line %d: %s", at, why)
+		}
+		if rules.onlyUTF8 && !utf8.ValidString(entry) {
+			return nil, fmt.Errorf("line %d: %w", at, ErrNotUTF8)
 		}
 		if p.warning != "" && warnings < maxEnvWarnings {
 			warnings++
@@ -112,11 +124,7 @@ type parser struct {
 // entry parses the next entry, which is empty for a comment or a blank line. why describes a syntax
 // error.
 func (p *parser) entry() (entry, why string) {
-	line := p.take(lineEnd(p.rest))
-	if bytes.IndexByte(line, 0) >= 0 {
-		return "", "the line contains a NUL byte"
-	}
-	line = bytes.TrimLeft(line, blank)
+	line := bytes.TrimLeft(p.take(lineEnd(p.rest)), blank)
 	if len(line) == 0 || line[0] == '#' || line[0] == ';' {
 		return "", ""
 	}

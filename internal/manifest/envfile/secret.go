@@ -23,7 +23,7 @@ var (
 
 // ParseSecret is Parse for the value of an env_secret.
 func ParseSecret(text []byte) ([]string, error) {
-	return parse(text, secretName.MatchString, func(int, string) {})
+	return parse(text, syntax{isName: secretName.MatchString}, func(int, string) {})
 }
 
 // FormatSecret is the inverse of ParseSecret. Equal variables give equal text.

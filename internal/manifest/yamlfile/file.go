@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/supnode/supnode/internal/textutil"
+	"github.com/supnode/supnode/internal/textutil/textfile"
 	"go.yaml.in/yaml/v4"
 )
 
@@ -92,10 +92,10 @@ func ParseAll(name string, src []byte) ([]*File, error) {
 	if len(src) > MaxSize {
 		return nil, Errors{f.at(place{1, 1}, "the file has more than the limit of %d bytes", MaxSize)}
 	}
-	text, err := textutil.Text(src)
-	if wrong := (*textutil.NotUTF8)(nil); errors.As(err, &wrong) {
+	text, err := textfile.Text(src)
+	if wrong := (*textfile.EncodingError)(nil); errors.As(err, &wrong) {
 		f.src = string(src)
-		return nil, Errors{f.at(place{wrong.Line, wrong.Column}, "this is not UTF-8 text; save the file as UTF-8")}
+		return nil, Errors{f.at(place{wrong.Line, wrong.Column}, "%s", wrong.Problem)}
 	}
 	if err != nil {
 		return nil, Errors{f.at(place{1, 1}, "%s", err)}

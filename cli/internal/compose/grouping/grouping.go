@@ -15,7 +15,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/compose"
 	"github.com/supnode/supnode/cli/internal/compose/localdir"
 	"github.com/supnode/supnode/cli/internal/compose/vars"
-	"github.com/supnode/supnode/internal/textutil"
+	"github.com/supnode/supnode/internal/textutil/textfile"
 )
 
 var standardNames = []string{"compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"}
@@ -84,7 +84,7 @@ type outline struct {
 }
 
 func outlineOf(f compose.File) (o outline) {
-	text, _ := textutil.Text(f.Content)
+	text, _ := textfile.Text(f.Content)
 	_ = yaml.Unmarshal(text, &o) // Load reports errors
 	return o
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/supnode/supnode/internal/manifest/yamlfile"
-	"github.com/supnode/supnode/internal/textutil"
+	"github.com/supnode/supnode/internal/textutil/textfile"
 )
 
 // Bare matches an escaped dollar sign, or a variable without a default.
@@ -30,7 +30,7 @@ func Read(file, format string, scopes ...types.Mapping) (map[string]string, erro
 	if err != nil {
 		return nil, err
 	}
-	if text, err = textutil.Text(text); err != nil {
+	if text, err = textfile.Text(text); err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	visible := types.Mapping{}

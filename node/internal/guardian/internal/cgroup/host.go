@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 )
 
@@ -20,18 +21,14 @@ import (
 // failing that, on the host.
 func OOMFile() string {
 	cgroups, _ := os.ReadFile("/proc/self/cgroup")
-	mounts, _ := os.ReadFile("/proc/self/mountinfo")
-	for line := range strings.Lines(string(mounts)) {
-		head, tail, _ := strings.Cut(line, " - ")
-		mount, kind := strings.Fields(head), strings.Fields(tail)
-		if len(mount) < 5 || len(kind) < 3 {
-			continue
-		}
+	mounts, _ := procfs.GetMounts()
+	for _, mount := range mounts {
+		_, hasMemory := mount.SuperOptions["memory"]
 		controller, name := "", "memory.events.local"
 		switch {
-		case kind[0] == "cgroup" && strings.Contains(","+kind[2]+",", ",memory,"):
+		case mount.FSType == "cgroup" && hasMemory:
 			controller, name = "memory", "memory.oom_control"
-		case kind[0] != "cgroup2":
+		case mount.FSType != "cgroup2":
 			continue
 		}
 		for line := range strings.Lines(string(cgroups)) {
@@ -40,7 +37,7 @@ func OOMFile() string {
 				continue
 			}
 			for _, dir := range []string{f[2], "/"} { // the root of a namespace is mounted as /
-				if file := filepath.Join(mount[4], dir, name); readable(file) {
+				if file := filepath.Join(mount.MountPoint, dir, name); readable(file) {
 					return file
 				}
 			}
@@ -126,11 +123,13 @@ func delegated(dir string) bool {
 
 // mountPoint is where the cgroup v2 hierarchy is mounted.
 func mountPoint() (string, error) {
-	mounts, _ := os.ReadFile("/proc/self/mountinfo")
-	for line := range strings.Lines(string(mounts)) {
-		before, after, _ := strings.Cut(line, " - ")
-		if fields := strings.Fields(before); len(fields) > 4 && strings.HasPrefix(after, "cgroup2 ") && fields[3] == "/" {
-			return fields[4], nil
+	mounts, err := procfs.GetMounts()
+	if err != nil {
+		return "", fmt.Errorf("read the mounts: %w", err)
+	}
+	for _, mount := range mounts {
+		if mount.FSType == "cgroup2" && mount.Root == "/" {
+			return mount.MountPoint, nil
 		}
 	}
 	return "", errors.New("this machine has no cgroup v2 mounted")

@@ -1,8 +1,7 @@
-package textutil
+package textfile
 
 import (
 	"encoding/binary"
-	"errors"
 	"strings"
 	"testing"
 	"unicode/utf16"
@@ -32,12 +31,22 @@ func TestTextEncodingsAreNormalized(t *testing.T) {
 }
 
 func TestInvalidTextIsRejectedWithLocation(t *testing.T) {
-	if _, err := Text(utf16Of("A=1\n", binary.LittleEndian)); !errors.Is(err, ErrUTF16) {
-		t.Errorf("UTF-16 without a BOM: %v", err)
+	for file, want := range map[string]string{
+		string(utf16Of("A=1\n", binary.LittleEndian)): "line 1, column 2: the line contains a NUL byte",
+		string(utf16Of("日本\n.env", binary.BigEndian)): "line 1, column 5: the line contains a NUL byte",
+		"a: 1\r\nbé: caf\xe9\r\n":                     "line 2, column 8: this is not UTF-8 text",
+		"\ufeffa: \xe9":                               "line 1, column 4: this is not UTF-8 text",
+	} {
+		if _, err := Text([]byte(file)); err == nil || !strings.HasPrefix(err.Error(), want) {
+			t.Errorf("Text(%q) = %v, want %q", file, err, want)
+		}
 	}
-	_, err := Text([]byte("a: 1\nbé: caf\xe9\n"))
-	if at := (*NotUTF8)(nil); !errors.As(err, &at) || at.Line != 2 || at.Column != 8 {
-		t.Errorf("Latin-1: %v", err)
+}
+
+func TestDecodePassesOtherBytesUnchanged(t *testing.T) {
+	const file, want = "\ufeffA=caf\xe9\r\n", "A=caf\xe9\n"
+	if got, err := Decode([]byte(file)); err != nil || string(got) != want {
+		t.Errorf("Decode(%q) = %q, %v, want %q", file, got, err, want)
 	}
 }
 
