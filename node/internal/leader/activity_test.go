@@ -40,7 +40,7 @@ func TestL9EveryCommandIsActivityOrHousekeeping(t *testing.T) {
 
 func TestL9HousekeepingTakesThePlaceOfATick(t *testing.T) {
 	w := newWorld(t)
-	w.lead(withRounds)
+	w.lead()
 	w.run(120 * second)
 	before := len(w.entries)
 	for range 5 {

@@ -34,9 +34,9 @@ func TestAlarmsWakeBoundedNumberOfChildrenWhenDue(t *testing.T) {
 	w.lead()
 	w.step(TimeAgreed{Offset: -w.now, Until: w.now + 2*due})
 	w.run(due / 2) // n1 never connects, so it is declared down
-	idle := w.st.Index()
+	idle := w.changes()
 	w.run(due/2 - second)
-	w.want(w.st.Index() == idle && w.st.WantingCount() == 0, "pending alarms wrote %d entries", w.st.Index()-idle)
+	w.want(w.changes() == idle && w.st.WantingCount() == 0, "pending alarms wrote %d entries", w.changes()-idle)
 	w.run(2 * second)
 	w.want(w.st.WantingCount() == maxWaking, "%d children were activated at once", w.st.WantingCount())
 	for c := range w.st.Wanting() {

@@ -25,6 +25,7 @@ func TestOrdersAreRepeatedEveryHUntilStateShowsThem(t *testing.T) {
 	w.seen()
 	w.advance(2 * second)
 	w.want(len(w.spawns(w.seen(), "n1")) == 0, "not resent once the child runs")
+	w.settle() // the Tick
 	w.ask(fsm.Command{TerminateChild: &fsm.TerminateChild{Key: key("a", "x")}})
 	acts = w.commit()
 	st := w.stops(acts, "n1")
@@ -34,6 +35,7 @@ func TestOrdersAreRepeatedEveryHUntilStateShowsThem(t *testing.T) {
 	w.seen()
 	w.advance(500 * ms)
 	w.want(len(w.stops(w.seen(), "n1")) == 1, "stopped again after H")
+	w.settle()
 	w.ask(fsm.Command{TerminateChild: &fsm.TerminateChild{Key: key("a", "x"), Now: true}})
 	st = w.stops(w.commit(), "n1")
 	w.want(len(st) == 1 && st[0].Timeout == 0, "killed at once, though it was being stopped: %+v", st)
@@ -90,7 +92,7 @@ func TestOrdersSpawnNothingBeforeFirstGrant(t *testing.T) {
 	w.want(len(w.spawns(w.seen(), "n1")) == 0, "nothing is spawned before the first grant")
 	w.session["n1"] = w.st.Node("n1").Session
 	w.renew("n1", 0)
-	acts := w.commit()
+	acts := w.confirm()
 	granted, spawned := -1, -1
 	for i, f := range w.frames(acts, "n1") {
 		if f.Grant != nil {

@@ -1,8 +1,6 @@
 package leader
 
-import (
-	"slices"
-)
+import "slices"
 
 const (
 	// idleTick is the longest time between two entries, in ns. Each one writes at least four pages on
@@ -31,17 +29,12 @@ type confirmation struct {
 	reads    []ReadAsked
 }
 
-// usesRounds reports whether rounds confirm the leadership. Otherwise committed entries do.
-func (m *Machine) usesRounds() bool {
-	return m.cfg.Rounds && !m.mutant(RenewalsWaitForDisk)
-}
-
 // queueRead queues a linearizable read (R1).
 func (m *Machine) queueRead(ev ReadAsked) {
 	switch {
 	case m.mutant(ReadWithoutIndex):
 		m.emit(ReadReady{ID: ev.ID, Index: m.st.Index()})
-	case ev.Committed != 0 && m.usesRounds():
+	case ev.Committed != 0:
 		m.confirms.waiting = append(m.confirms.waiting, ev)
 	default:
 		m.reads = append(m.reads, ev.ID)
@@ -51,7 +44,7 @@ func (m *Machine) queueRead(ev ReadAsked) {
 // beginRound asks for a round if reads wait or renewals are due.
 func (m *Machine) beginRound() {
 	c := &m.confirms
-	if !m.usesRounds() || len(c.open) >= MaxInFlight || !m.needsRound() {
+	if len(c.open) >= MaxInFlight || !m.needsRound() {
 		return
 	}
 	c.lastID++
@@ -88,20 +81,9 @@ func (m *Machine) answerReads() {
 	})
 }
 
-// renewalsDue returns when the queued renewals need a round or an entry.
-func (m *Machine) renewalsDue() Instant {
-	if m.usesRounds() {
-		return m.grants.due(len(m.confirms.open))
-	}
-	return m.grants.due(len(m.proposals.open))
-}
-
-// tickAt returns when to propose a Tick if there is nothing else to propose. With rounds, Ticks only
-// advance cluster time (L9).
+// tickAt returns when to propose a Tick if there is nothing else to propose. Ticks advance
+// cluster time (L9).
 func (m *Machine) tickAt() Instant {
-	if !m.usesRounds() {
-		return m.renewalsDue()
-	}
 	if len(m.proposals.open) > 0 || m.mutant(NoTicks) {
 		return never
 	}

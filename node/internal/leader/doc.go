@@ -35,7 +35,7 @@
 //     agent then fences (kills) its children
 //   - confirmation: proof that no later leader had been elected when a renewal or a read arrived
 //   - round: a confirmation without a disk write, in which a majority of the voters report no higher
-//     term; before cluster version 4, a committed entry serves instead
+//     term
 //   - fast path: [Renewals], which grants the renewals of approved sessions without waiting for the
 //     Machine
 //   - probe: a connection attempt to a node without a stream; a refusal can prove that it is dead
@@ -68,7 +68,7 @@
 //	goodbye, shutdown, restart    graceful leaves, stop order across nodes, and restarts in place
 //	schedule, alarm, message      scheduled jobs, alarms and durable messages, built on timer_heap
 //	driver, driver_*              the loop, requests, rounds, probes, selectors and streams
-//	mutant, deprecated            the simulation's mutants; released names that are no longer used
+//	mutant                        the simulation's mutants
 //
 // # The driver's goroutines
 //
@@ -80,9 +80,8 @@
 //	probes, selectors, checks┘          ▲  │
 //	                                    │  └──entries──▶ submitEntries ──▶ Raft log
 //	                                 applied                   │
-//	                                    │                   futures
-//	                                    │                      ▼
-//	                              awaitApplied ◀─committed─ awaitCommits
+//	                                    │                      │
+//	                              awaitApplied ◀────futures────┘
 //
 // The loop sleeps until its timer fires or a sender signals the channel wake. It then passes the
 // queued events to one step, and executes the resulting actions without waiting for the log or for
@@ -99,9 +98,7 @@
 //	    │
 //	    └──grants──▶ writeFrames, once a majority has answered
 //
-// Without rounds, confirmOverdue instead sends a Tick entry to submitEntries on the channel ticks,
-// and awaitCommits sends the grants. Run waits for all of these goroutines, except for a call of a
-// custom selector that hangs.
+// Run waits for all of these goroutines, except for a call of a custom selector that hangs.
 //
 // # The path of a lost node
 //

@@ -32,9 +32,6 @@ var ErrOver = errors.New("the leadership ended before the outcome was known")
 
 // Future is the outcome of a proposal.
 type Future interface {
-	// Committed waits for the entry's commit and returns its term. The entry may be applied much
-	// later. Any error means that the outcome is unknown.
-	Committed(ctx context.Context) (term uint64, err error)
 	// Wait returns the entry's effects once it is applied to the state that Options.View shows. Any
 	// error, including the context's, means that the outcome is unknown.
 	Wait(ctx context.Context) (fsm.Applied, error)
@@ -51,7 +48,7 @@ type Options struct {
 	// Propose appends an encoded entry to the log, in the order of the calls, without waiting for
 	// the log to take it.
 	Propose func(entry []byte) Future
-	// Voters may be nil, in which case entries confirm all renewals and reads.
+	// Voters confirms renewals and reads.
 	Voters Voters
 	// Probe dials addr and reports whether the connection was refused. An accepted connection is
 	// held until the peer closes it or ctx ends. No other result counts as a refusal (P2). The
@@ -85,13 +82,10 @@ type Driver struct {
 	cancel  context.CancelFunc
 
 	// A proposal passes through these channels in order (see the package comment). The Machine has
-	// at most MaxInFlight unapplied proposals, so sends on entries, committed and applied never
-	// block.
-	entries   chan Propose      // the Machine's proposals, not yet handed to the log
-	ticks     chan Propose      // the driver's own proposals, which confirm overdue renewals
-	futures   chan pendingEntry // entries that were handed to the log, until they commit
-	committed chan pendingEntry // the Machine's committed entries, until they are applied
-	applied   chan Committed    // read before inputs, because orders and replies wait for these results
+	// at most MaxInFlight unapplied proposals, so sends on them never block.
+	entries chan Propose      // the Machine's proposals, not yet handed to the log
+	futures chan pendingEntry // entries that were handed to the log, until they are applied
+	applied chan Committed    // read before inputs, because orders and replies wait for these results
 
 	renewals   *Renewals     // the fast path, which the Machine shares
 	dueChanged chan struct{} // signaled when renewals.Due changes
@@ -130,26 +124,24 @@ type input struct {
 	index  chan<- uint64     // set for ReadAsked
 }
 
-// pendingEntry is an in-flight entry and the renewals that its commit grants.
+// pendingEntry is an entry in flight.
 type pendingEntry struct {
-	proposal uint64 // the Machine's ID for the entry, or 0 for a Tick of the driver
+	proposal uint64 // the Machine's ID for the entry
 	future   Future
-	renewals Batch
 }
 
 // NewDriver returns the driver for a term whose Establish entry is applied.
 func NewDriver(o Options) *Driver {
 	termCtx, cancel := context.WithCancel(context.Background())
 	o.Machine.ChecksStarts = o.CheckStarts != nil
-	o.Machine.Rounds = o.Voters != nil
 	_, o.Machine.local = o.Clock.(*pause.Clock)
 	o.Machine.Renewals = NewRenewals()
 	o.Machine.HasSelector = func(name string) bool { _, ok := o.Selectors.Get(name); return ok }
 	return &Driver{
 		opts: o, log: o.Logger, termCtx: termCtx, cancel: cancel, selectorSlots: make(chan struct{}, maxSelectors),
 		inputs: make(chan input, maxInputs), wake: make(chan struct{}, 1),
-		entries: make(chan Propose, MaxInFlight), ticks: make(chan Propose), futures: make(chan pendingEntry, MaxInFlight),
-		committed: make(chan pendingEntry, MaxInFlight), applied: make(chan Committed, MaxInFlight),
+		entries: make(chan Propose, MaxInFlight), futures: make(chan pendingEntry, MaxInFlight),
+		applied:  make(chan Committed, MaxInFlight),
 		renewals: o.Machine.Renewals, dueChanged: make(chan struct{}, 1), outboxes: map[uint64]*outbox{},
 		streams: map[uint64]*outbox{}, requests: map[uint64]chan<- fsm.Result{}, reads: map[uint64]chan<- uint64{},
 		probes: map[sup.NodeName]context.CancelFunc{}, stopTimer: func() {}, leases: map[sup.NodeName]Instant{},
@@ -166,7 +158,6 @@ func (d *Driver) Run(ctx context.Context) error {
 	}
 	d.goTask(d.submitEntries)
 	d.goTask(d.confirmOverdue)
-	d.goTask(d.awaitCommits)
 	d.goTask(d.awaitApplied)
 	err := d.loop(ctx)
 	d.stop()
@@ -372,18 +363,16 @@ func (d *Driver) submitEntries() {
 		case <-d.termCtx.Done():
 			return
 		case p = <-d.entries:
-		case p = <-d.ticks:
 		}
 		p.Entry.Wall = d.opts.Wall()
 		p.Entry.Paused = int64(paused())
-		renewals := d.renewals.Attach(&p.Entry)
 		b, err := fsm.Encode(p.Entry, p.Version)
 		if err != nil {
 			d.enqueue(input{ev: Failed{Proposal: p.Proposal, Why: err.Error()}})
 			return
 		}
 		select {
-		case d.futures <- pendingEntry{p.Proposal, d.opts.Propose(b), renewals}:
+		case d.futures <- pendingEntry{p.Proposal, d.opts.Propose(b)}:
 		case <-d.termCtx.Done():
 			return
 		}
@@ -406,34 +395,8 @@ func (d *Driver) confirmOverdue() {
 		case <-late:
 			late = nil
 		}
-		switch a := d.renewals.Overdue(d.opts.Clock.Now()).(type) {
-		case Confirm:
-			d.startRound(a)
-		case Propose:
-			select {
-			case d.ticks <- a:
-			case <-d.termCtx.Done():
-			}
-		}
-	}
-}
-
-// awaitCommits waits for proposals to commit, in order, and grants their attached renewals.
-func (d *Driver) awaitCommits() {
-	for {
-		select {
-		case <-d.termCtx.Done():
-			return
-		case p := <-d.futures:
-			term, err := p.future.Committed(d.termCtx)
-			d.sendGrants(d.renewals.Settle(p.renewals, term, err, d.opts.Clock.Now()))
-			if err != nil {
-				d.enqueue(input{ev: Failed{Proposal: p.proposal, Why: err.Error()}})
-				return
-			}
-			if p.proposal != 0 {
-				d.committed <- p
-			}
+		if d.renewals.Overdue(d.opts.Clock.Now()) {
+			d.startRound(Confirm{})
 		}
 	}
 }
@@ -444,7 +407,7 @@ func (d *Driver) awaitApplied() {
 		select {
 		case <-d.termCtx.Done():
 			return
-		case p := <-d.committed:
+		case p := <-d.futures:
 			applied, err := p.future.Wait(d.termCtx)
 			if err != nil {
 				d.enqueue(input{ev: Failed{Proposal: p.proposal, Why: err.Error()}})

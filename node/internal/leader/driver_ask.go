@@ -57,9 +57,6 @@ func (d *Driver) ask(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 // (R1). The error is ErrOver, the context's error, or a *supervisor.Problem when too many reads
 // wait.
 func (d *Driver) ReadIndex(ctx context.Context) (uint64, error) {
-	if d.opts.Voters == nil {
-		return d.Barrier(ctx)
-	}
 	return d.readIndex(ctx, d.opts.Voters.Committed())
 }
 

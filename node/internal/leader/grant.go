@@ -75,24 +75,24 @@ func (m *Machine) handleRenew(s *stream, r *lease.Renew) {
 	}
 	m.grants.waiting = queueRenewal(m.grants.waiting, w)
 	n := m.st.Node(s.node)
-	at := m.now + m.batchDelay(n)
+	at := m.now + m.batchDelay()
 	if urgent {
 		at = min(at, m.urgentAt(n))
 	}
 	m.grants.confirmAt = min(m.grants.confirmAt, at)
 }
 
-// minBatchedNodes is the size from which a cluster batches renewals although rounds confirm them.
+// minBatchedNodes is the size from which a cluster batches renewals.
 // Each node renews once per renewal interval, so a leader begins at most about this many rounds in
 // that interval, whatever the size of the cluster.
 const minBatchedNodes = 20
 
-// batchDelay returns how long a node's renewal may wait for its confirmation to begin. The node
+// batchDelay returns how long a renewal may wait for its confirmation to begin. A node
 // tolerates that much less silence, and has that much less of its lease when the leader fails.
-func (m *Machine) batchDelay(n *fsm.Node) int64 {
+func (m *Machine) batchDelay() int64 {
 	switch renewInterval := m.st.Lease().H; {
-	case !m.usesRounds() || m.mutant(RoundsBatchedLikeEntries): // each entry is written to every disk
-		return max(renewInterval-m.stagger(n), renewInterval/4)
+	case m.mutant(RoundsAlwaysBatched):
+		return renewInterval
 	case m.liveSessions >= minBatchedNodes || m.cfg.MinStagger > 0:
 		return renewInterval / minBatchedNodes
 	}
@@ -133,7 +133,7 @@ func queueRenewal(waiting []renewal, w renewal) []renewal {
 	return append(waiting, w)
 }
 
-// attachRenewals hands the queued renewals to the next round or entry.
+// attachRenewals hands the queued renewals to the next round.
 func (g *grants) attachRenewals() []renewal {
 	w := g.waiting
 	g.waiting, g.confirmAt = nil, never
@@ -174,7 +174,7 @@ func (m *Machine) answerRenewals(rs []renewal) {
 		g := m.grantFor(n, r.session, r.seq)
 		v := m.members[r.node]
 		mayUseFastPath := v != nil && v.isActive() && v.session == r.session
-		if mayUseFastPath && m.renewals.approve(v.name, m.downAfter(), m.batchDelay(n), g) {
+		if mayUseFastPath && m.renewals.approve(v.name, m.downAfter(), m.batchDelay(), g) {
 			continue // already granted by the fast path
 		}
 		m.send(s, lease.ToAgent{Grant: &g})

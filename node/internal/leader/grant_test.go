@@ -21,58 +21,57 @@ func three(t testing.TB, opts ...func(*Config)) *world {
 	return w
 }
 
-func TestL1GrantWaitsForCommitProposedAfterRenewal(t *testing.T) {
+func TestL1GrantWaitsForRoundBegunAfterRenewal(t *testing.T) {
 	w := three(t)
 	w.up("n2")
-	w.step(ReadAsked{ID: 1}) // an entry is under way
-	w.want(len(w.log) == 1, "the read proposed %d entries", len(w.log))
+	w.step(ReadAsked{ID: 1, Committed: w.index})
+	w.want(w.round == 1, "the read began %d rounds, want 1", w.round)
 	acts := w.renew("n2", 2*second)
-	w.want(len(w.grants(acts, "n2")) == 0, "granted before a commit")
-	w.want(len(w.log) == 2, "the first renewal of a term is proposed immediately, %d proposals", len(w.log))
-	acts = w.commit() // proposed before the renewal came
-	w.want(len(w.grants(acts, "n2")) == 0, "granted by an entry that was proposed before the renewal came")
-	acts = w.commit()
+	w.want(len(w.grants(acts, "n2")) == 0, "granted before a confirmation")
+	w.want(w.round == 2, "the first renewal of a term did not begin a round at once")
+	acts = w.step(Confirmed{Round: 1})
+	w.want(len(w.grants(acts, "n2")) == 0, "granted by a round that began before the renewal came")
+	acts = w.confirm()
 	gs := w.grants(acts, "n2")
-	w.want(len(gs) == 1, "%d grants after the commit", len(gs))
+	w.want(len(gs) == 1, "%d grants after the round", len(gs))
 	w.want(gs[0].TTL == 3*second && gs[0].Fence == second/2 && gs[0].Session == w.session["n2"],
 		"the grant is %+v, want a TTL of 3s, a fence of 500ms and the session %v", gs[0], w.session["n2"])
 }
 
-func TestL1AnyEntryServesAsTick(t *testing.T) {
+func TestL1EntryConfirmsNoRenewal(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
-	w.renew("n2", 2*second)
-	w.want(len(w.log) == 0, "a renewal with time left is batched")
+	w.renew("n2", punctual)
 	w.ask(start("a", nil, "x"))
-	w.want(len(w.log) == 1 && w.log[0].Entry.Commands[0].StartSupervisor != nil, "the request is proposed at once")
-	acts := w.commit()
-	w.want(len(w.grants(acts, "n2")) == 1, "the request's entry answers the renewal")
-	w.settle()
-	for _, e := range w.entries[len(w.entries)-1:] {
-		w.want(e.Commands[0].Tick == nil, "no Tick was needed")
-	}
+	w.want(len(w.grants(w.commit(), "n2")) == 0, "the request's entry granted the renewal")
+	w.want(len(w.grants(w.confirm(), "n2")) == 1, "the round did not grant the renewal")
 }
 
-func TestL1RenewalsAreBatchedForAtMostH(t *testing.T) {
-	w := three(t)
+// batching is like three with all nodes ready, but batches renewals as a large cluster does.
+func batching(t testing.TB) *world {
+	w := three(t, func(c *Config) { c.MinStagger = 100 * ms })
 	w.ready("n1", "n2", "n3")
-	w.renew("n2", 2*second)
-	w.advance(300 * ms)
-	w.renew("n3", 2*second)
-	w.advance(199 * ms)
-	w.want(len(w.log) == 0, "proposed before H was over")
+	w.run(100 * ms)
+	return w
+}
+
+func TestL1BatchedRenewalsShareARound(t *testing.T) {
+	w := batching(t)
+	w.renew("n2", punctual)
+	w.advance(15 * ms)
+	w.renew("n3", punctual)
+	w.advance(9 * ms)
+	w.want(w.round == 0, "a round began before H/20 was over")
 	w.advance(ms)
-	w.want(len(w.log) == 1, "one Tick for both after H, got %d", len(w.log))
-	acts := w.commit()
-	w.want(len(w.grants(acts, "n2")) == 1 && len(w.grants(acts, "n3")) == 1, "one commit answers both")
+	acts := w.confirm()
+	w.want(len(w.grants(acts, "n2")) == 1 && len(w.grants(acts, "n3")) == 1, "one round led to %+v, want both grants", acts)
 }
 
-func TestL1UrgentRenewalsAreNotBatched(t *testing.T) {
-	w := three(t)
-	w.ready("n1", "n2", "n3")
+func TestL1UrgentRenewalsDoNotWaitForTheBatch(t *testing.T) {
+	w := batching(t)
 	w.renew("n2", 1499*ms)
-	w.want(len(w.log) == 1, "less than TTL/2 left: at once")
-	w.want(len(w.grants(w.commit(), "n2")) == 1, "and is granted")
+	w.advance(5 * ms) // a twentieth of the stagger
+	w.want(len(w.grants(w.confirm(), "n2")) == 1, "a renewal with less than TTL/2 left was not granted")
 }
 
 func TestL1RenewalOfEndedSessionIsRefused(t *testing.T) {
@@ -83,7 +82,7 @@ func TestL1RenewalOfEndedSessionIsRefused(t *testing.T) {
 		w.apply(fsm.Entry{Commands: []fsm.Command{{NodeDown: &fsm.NodeDown{Node: "n2", Session: old}}}})
 		w.seen()
 		w.renew("n2", 2*second)
-		w.commit()
+		w.confirm()
 		acts := w.seen()
 		refused := len(w.refusals(acts, "n2")) > 0 && len(w.grants(acts, "n2")) == 0
 		w.want(refused == (mut == ""), "mutant %q: refused %v", mut, refused)
@@ -102,7 +101,7 @@ func TestL1GrantExtendsExpiry(t *testing.T) {
 	w.now += second
 	w.renew("n2", second)
 	w.now += second
-	w.commit()
+	w.confirm()
 	w.want(w.m.members["n2"].expiry == w.now-second+w3, "expiry is not the renewal's arrival + W")
 	until, ok := w.m.Lease("n2")
 	w.want(ok && until == w.now-second+3*second, "the lease counts from the renewal's arrival at the latest")
@@ -110,10 +109,9 @@ func TestL1GrantExtendsExpiry(t *testing.T) {
 
 // A grant that names the newer of two renewals must not count from the older one.
 func TestL1ReplacedRenewalCountsFromItsOwnArrival(t *testing.T) {
-	w := three(t)
-	w.ready("n2")
+	w := batching(t)
 	w.renew("n2", 2*second)
-	w.now += 300 * ms
+	w.now += 10 * ms
 	w.renew("n2", 2*second)
 	arrived := w.now
 	w.run(200 * ms)
@@ -185,10 +183,10 @@ func TestL4NoGrantAfterNodeDownIsProposed(t *testing.T) {
 			w.renew("n3", second)
 			w.run(50 * ms)
 		}
-		w.renew("n2", 0)    // its Tick is proposed …
+		w.renew("n2", 0)    // its round begins …
 		w.advance(110 * ms) // … before its NodeDown
 		w.want(len(downs(w.seen())) == 1, "NodeDown is proposed for n2")
-		w.commit()
+		w.confirm()
 		granted := len(w.grants(w.seen(), "n2")) > 0
 		w.want(granted == (mut != ""), "mutant %q: granted %v", mut, granted)
 		w.settle()
@@ -205,7 +203,7 @@ func TestL4UnknownOutcomeDropsEverything(t *testing.T) {
 	w.want(w.step(Committed{Proposal: 1}) == nil && w.step(Tick{}) == nil, "and does nothing more")
 }
 
-func TestR1ReadsShareCommitProposedAfterThem(t *testing.T) {
+func TestR1BarriersShareCommitProposedAfterThem(t *testing.T) {
 	w := three(t)
 	w.step(ReadAsked{ID: 1})
 	w.want(len(w.log) == 1, "a read does not wait for H")
@@ -240,8 +238,8 @@ func TestClusterTimePausesWithoutLeader(t *testing.T) {
 	w.want(w.st.Clock() == 6*second, "cluster time %d", w.st.Clock())
 }
 
-// While the Machine is busy, a renewal of a session that it has approved is granted by the commit of
-// any entry proposed after the renewal arrived.
+// While the Machine is busy, a renewal of a session that it has approved is granted by any
+// round that began after the renewal arrived.
 func TestF2RenewalFastPath(t *testing.T) {
 	w := three(t)
 	r := w.m.renewals
@@ -257,8 +255,8 @@ func TestF2RenewalFastPath(t *testing.T) {
 	w.now += 100 * ms
 	early := r.Ride()
 	ask(101)
-	w.want(len(r.Commit(early, w.now)) == 0, "granted by an entry that went to the log before the renewal came")
-	w.want(r.Due() == w.now+562500*1e3, "due at %d", r.Due()-w.now)
+	w.want(len(r.Commit(early, w.now)) == 0, "granted by a round that began before the renewal came")
+	w.want(r.Due() == w.now+500*ms/8, "due at %d", r.Due()-w.now)
 	riding := r.Ride()
 	w.now += second
 	grants := r.Commit(riding, w.now)
@@ -331,7 +329,7 @@ func TestRestoreNoGrantOnceNewGenerationIsProposed(t *testing.T) {
 	w.renew("n2", 0)
 	w.session["n3"] = sup.Session{Gen: 7, Seq: 1}
 	w.up("n3")
-	w.want(len(w.log) == 2 && len(w.grants(w.commit(), "n2")) == 0, "a session that the Bump will end got a grant")
+	w.want(len(w.log) == 1 && len(w.grants(w.confirm(), "n2")) == 0, "a session that the Bump will end got a grant")
 }
 
 // A new leader's Machine may need seconds to read the Hellos of a large cluster.
@@ -386,10 +384,8 @@ func TestF2NewLeaderGrantsBeforeHello(t *testing.T) {
 		w.advance(100 * ms)
 		w.step(StreamUp{Stream: 77})
 		w.step(Received{Stream: 77, Peer: c.peer, Frame: lease.FromAgent{Renew: &lease.Renew{Session: c.session(w), Seq: 5, Left: second}}})
-		w.want(len(sentOn(w.seen(), 77)) == 0, "%s: answered before a commit", c.what)
-		for len(w.log) > 0 {
-			w.commit()
-		}
+		w.want(len(sentOn(w.seen(), 77)) == 0, "%s: answered before a confirmation", c.what)
+		w.settle()
 		got := sentOn(w.seen(), 77)
 		w.want(len(got) == 0 && !c.granted || len(got) == 1 && c.granted && got[0].Grant != nil && got[0].Grant.Seq == 5,
 			"%s: the stream got the frames %+v, want granted = %t (one grant of renewal 5, or no frame)",

@@ -27,8 +27,6 @@ type fakeLog struct {
 	hangs bool
 	lost  bool
 	count int
-	term  uint64        // term of new entries
-	known int           // number of committed entries in queue
 	busy  chan struct{} // closed when the current apply finishes; nil if idle
 	views atomic.Int64  // calls of View, one per turn of the driver's loop
 	turn  atomic.Int64  // how long View takes, in ns
@@ -36,15 +34,13 @@ type fakeLog struct {
 
 type fakeFuture struct {
 	entry   fsm.Entry
-	known   chan struct{} // closed when it is committed, in term
-	term    uint64
 	done    chan struct{}
 	applied fsm.Applied
 	err     error
 }
 
 func newFakeLog(delay time.Duration) *fakeLog {
-	l := &fakeLog{delay: delay, st: fsm.New(), term: 1}
+	l := &fakeLog{delay: delay, st: fsm.New()}
 	l.st.Apply(1, fsm.Entry{Commands: []fsm.Command{
 		{Bootstrap: &fsm.Bootstrap{Cluster: "c", Settings: settings, Version: format.Version}}, {Establish: &fsm.Establish{Term: 1, Leader: "n1"}},
 	}})
@@ -85,7 +81,7 @@ func (l *fakeLog) apply(d time.Duration) {
 
 func (l *fakeLog) Propose(b []byte) Future {
 	e, err := fsm.Decode(b)
-	f := &fakeFuture{entry: e, known: make(chan struct{}), done: make(chan struct{}), err: err}
+	f := &fakeFuture{entry: e, done: make(chan struct{}), err: err}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.count++
@@ -99,37 +95,17 @@ func (l *fakeLog) Propose(b []byte) Future {
 }
 
 func (l *fakeLog) commit() {
-	l.mu.Lock()
-	if !l.lost {
-		f := l.queue[l.known]
-		f.term = l.term
-		close(f.known)
-	}
-	l.known++
-	l.mu.Unlock()
 	l.idle()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f := l.queue[0]
 	l.queue = l.queue[1:]
-	l.known--
 	if l.lost {
 		f.err = errLost
 	} else {
 		f.applied = l.st.Apply(l.st.Index()+1, f.entry)
 	}
 	close(f.done)
-}
-
-func (f *fakeFuture) Committed(ctx context.Context) (uint64, error) {
-	select {
-	case <-f.known:
-		return f.term, nil
-	case <-f.done:
-		return f.term, f.err
-	case <-ctx.Done():
-		return 0, ctx.Err()
-	}
 }
 
 func (f *fakeFuture) Wait(ctx context.Context) (fsm.Applied, error) {
@@ -202,7 +178,7 @@ func (a *fakeAgent) run() {
 	seq := uint64(0)
 	ask := func() {
 		seq++
-		a.conn.say(lease.FromAgent{Renew: &lease.Renew{Session: a.session, Seq: seq, Left: 2 * second}})
+		a.conn.say(lease.FromAgent{Renew: &lease.Renew{Session: a.session, Seq: seq, Left: punctual}})
 	}
 	for {
 		select {
@@ -251,10 +227,9 @@ type driverRig struct {
 }
 
 func begin(t *testing.T, delay time.Duration, agents ...sup.NodeName) *driverRig {
-	return beginWith(t, delay, nil, agents...)
+	return beginWith(t, delay, soleVoter{afterRead: func() {}}, agents...)
 }
 
-// beginWith uses confirmation rounds unless voters is nil.
 func beginWith(t *testing.T, delay time.Duration, voters Voters, agents ...sup.NodeName) *driverRig {
 	r := &driverRig{t: t, log: newFakeLog(delay), ended: make(chan error, 1), refuse: map[string]chan struct{}{"127.0.0.1:1": make(chan struct{})}}
 	r.Driver = NewDriver(Options{

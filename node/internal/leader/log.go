@@ -16,7 +16,6 @@ type proposal struct {
 	placed     []fsm.Placement
 	replicas   map[sup.Key][]fsm.Placement // the placements with selector spread, by replica set
 	unplaced   []sup.Key                   // the slots that the entry records as unplaceable
-	renewals   []renewal                   // renewals that the entry confirms, if rounds are not used
 	reads      []uint64                    // IDs of the reads that the entry confirms
 	isPart     bool                        // the entry is a part of larger work; see parts
 }
@@ -46,8 +45,8 @@ func (m *Machine) propose() {
 }
 
 // buildEntry builds the next entry from queued commands, their predicted placements and the placements
-// of pending slots. Renewals and reads that need an entry are attached (L1, R1). If only they or
-// the clock are due, the entry is a Tick.
+// of pending slots. Reads that need an entry are attached (R1). If only they or the clock
+// are due, the entry is a Tick.
 func (m *Machine) buildEntry() (*proposal, fsm.Entry) {
 	var items []*item
 	var size int
@@ -58,6 +57,9 @@ func (m *Machine) buildEntry() (*proposal, fsm.Entry) {
 		items, size = m.queues.take()
 	}
 	e := fsm.Entry{Clock: m.clusterTime(), Agreed: m.agreedTime()}
+	if !m.mutant(TermOmitted) {
+		e.Term = m.cfg.Term // so that the entry has no effect if Raft appends it in a later term (L4)
+	}
 	if len(items) > 0 && feature.EntryBudget.In(m.st.Version()) {
 		e.Most = m.entryBudget()
 	}
@@ -79,9 +81,6 @@ func (m *Machine) buildEntry() (*proposal, fsm.Entry) {
 	}
 	m.confirms.lastEntry = m.now
 	e.Unresponsive, m.unresponsive.answered = m.unresponsiveNodes(), false
-	if !m.usesRounds() {
-		p.renewals = m.grants.attachRenewals()
-	}
 	p.reads, m.reads = m.reads, nil
 	return p, e
 }
@@ -113,7 +112,6 @@ func (m *Machine) entryApplied(ev Committed) {
 		m.moves.scanAt = m.now
 		m.disconnects.nodeChanged(m.now)
 	}
-	m.answerRenewals(p.renewals)
 	for _, id := range p.reads {
 		m.emit(ReadReady{ID: id, Index: ev.Applied.Index})
 	}

@@ -62,8 +62,6 @@ type Config struct {
 	Servers []sup.NodeName
 	// ChecksStarts is set if the driver executes CheckStarts.
 	ChecksStarts bool
-	// Rounds is set if the driver executes Confirm.
-	Rounds bool
 	// Mutant disables one clause of the protocol in the simulation. It is empty in production.
 	Mutant Mutant
 
@@ -109,7 +107,7 @@ type Machine struct {
 	proposals    inflight        // entries that are proposed but not yet applied
 	queues       queues          // commands that wait for an entry
 	grants       grants          // renewals that wait for a confirmation to begin
-	reads        []uint64        // IDs of the reads that wait for an entry proposed after them (R1)
+	reads        []uint64        // IDs of the barriers, which wait for an entry proposed after them (R1)
 	confirms     confirmations   // renewals and reads that wait for a round
 	placer       placer          // slots that need a node, and unapplied placements
 	moves        moves           // children that are moving off their nodes
@@ -156,7 +154,7 @@ func New(cfg Config, now Instant, st *fsm.State) *Machine {
 		m.syncMember(n)
 	}
 	m.confirms.lastEntry, m.confirms.lastActivity = now, now
-	m.renewals.configure(&m.cfg, m.usesRounds())
+	m.renewals.configure(&m.cfg)
 	m.approveLiveSessions()
 	m.shutdown.repeatAt = never
 	m.holdMoves()
@@ -198,7 +196,6 @@ func (m *Machine) StepAll(evs []Event, now Instant, st *fsm.State) []Action {
 		m.started = true
 		m.probeAllNodes()
 	}
-	m.renewals.configure(&m.cfg, m.usesRounds())
 	m.noteGeneration()
 	m.noteTTLReduction()
 	for _, ev := range evs {
@@ -274,7 +271,7 @@ func (m *Machine) runTimers() {
 
 // setTimer asks for a Tick at the earliest timer.
 func (m *Machine) setTimer() {
-	at := min(m.renewalsDue(), m.tickAt(), m.detector.checkAt, m.detector.probeAt,
+	at := min(m.grants.due(len(m.confirms.open)), m.tickAt(), m.detector.checkAt, m.detector.probeAt,
 		m.orders.repeatAt, m.placer.rescanAt, m.moves.scanAt, m.disconnects.scanAt,
 		m.shutdown.repeatAt, m.retireAt(), m.releaseAt(), m.scheduleWake())
 	if at != never && at != m.timerAt {

@@ -27,9 +27,6 @@ const (
 
 // The mutants of the fast path and of confirmation rounds.
 const (
-	GrantAfterFailure         Mutant = "grant_after_failure"          // L1: a failed proposal grants its renewals
-	GrantInOtherTerm          Mutant = "grant_in_other_term"          // F2: so does one that commits in a later term
-	AttachToEarlierEntry      Mutant = "attach_to_earlier_entry"      // L1: an entry grants renewals that arrived after it
 	TermOmitted               Mutant = "term_omitted"                 // L4: an entry takes effect in a later term
 	TTLChangeKeepsFastPath    Mutant = "ttl_change_keeps_fast_path"   // F2: grants keep the previous TTL
 	DownKeepsFastPath         Mutant = "down_keeps_fast_path"         // L4: approval is never revoked
@@ -41,11 +38,9 @@ const (
 	RoundIgnoresOwnTerm       Mutant = "round_ignores_own_term"       // L8: so does the leader itself
 	RoundCountsEarlierAnswers Mutant = "round_counts_earlier_answers" // L8: an answer counts for a later round
 	RoundCountsNonvoters      Mutant = "round_counts_nonvoters"       // L8: a nonvoter confirms
-	RoundsBeforeUpgrade       Mutant = "rounds_before_upgrade"        // L8: older servers are asked for their term
-	RenewalsWaitForDisk       Mutant = "renewals_wait_for_disk"       // L8: entries confirm renewals
 	WaitFromEarlierRenewal    Mutant = "wait_from_earlier_renewal"    // L1: the timeout counts from the previous renewal
 	WaitFromConfirmation      Mutant = "wait_from_confirmation"       // L1: it counts from the grant; safe but slow
-	RoundsBatchedLikeEntries  Mutant = "rounds_batched_like_entries"  // L1: a renewal waits a renewal interval for its round
+	RoundsAlwaysBatched       Mutant = "rounds_always_batched"        // L1: a renewal waits a renewal interval for its round
 	ReadBeforeApply           Mutant = "read_before_apply"            // R1: a read ignores the commit index
 	NoTicks                   Mutant = "no_ticks"                     // L9: cluster time stops in an idle cluster
 )

@@ -88,8 +88,7 @@ func (m *Machine) endsDowntime(c *fsm.Child) bool {
 // paceStarts determines from a renewal whether its node is late, and releases a batch of the node's
 // starts if one is due.
 func (m *Machine) paceStarts(v *member, r *lease.Renew) {
-	// Without rounds, renewals wait for entries and can be late even in an idle cluster.
-	if !m.usesRounds() || m.mutant(StartsNotPaced) {
+	if m.mutant(StartsNotPaced) {
 		return
 	}
 	p, l := &v.pacer, m.st.Lease()

@@ -16,7 +16,7 @@ func withLateNode(t *testing.T) *world {
 	w := newWorld(t)
 	w.member("n1")
 	w.member("n2")
-	w.lead(func(c *Config) { c.Rounds, c.Most = true, 64 })
+	w.lead(func(c *Config) { c.Most = 64 })
 	w.up("n1")
 	w.up("n2")
 	w.renewBoth(lateLeft)

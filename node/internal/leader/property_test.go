@@ -79,6 +79,13 @@ func (l *simulation) heard(n sup.NodeName, f lease.ToAgent) {
 	}
 }
 
+func (l *simulation) confirmRounds() {
+	if round := l.round; round != 0 {
+		l.round = 0
+		l.do(Confirmed{Round: round})
+	}
+}
+
 func (l *simulation) commitOne() {
 	if len(l.log) == 0 {
 		return
@@ -114,7 +121,7 @@ func (l *simulation) act() {
 	n := rapid.SampledFrom(l.nodes).Draw(l.rt, "node")
 	sup2 := sup.Name(fmt.Sprint("s", rapid.IntRange(0, 2).Draw(l.rt, "supervisor")))
 	kid := fmt.Sprint("c", rapid.IntRange(0, 3).Draw(l.rt, "child"))
-	switch rapid.IntRange(0, 12).Draw(l.rt, "what") {
+	switch rapid.IntRange(0, 14).Draw(l.rt, "what") {
 	case 0, 1, 2:
 		l.commitOne()
 	case 3:
@@ -172,13 +179,15 @@ func (l *simulation) act() {
 		gone := l.session[n]
 		l.session[n], l.holds[n], l.leases[n] = sup.Session{}, map[sup.Key]sup.Incarnation{}, 0
 		l.do(Probed{Node: n, Session: gone, Refused: true})
+	case 13, 14:
+		l.confirmRounds()
 	}
 }
 
 // TestAnyHistory plays random histories: same events, same actions (with a twin); no death by
 // timeout before the lease and the fence are over; bounded entries; and at the end, once all nodes
 // are healthy, every child that should run is placed on a live session, every request is answered,
-// and nothing more is proposed than renewals need.
+// and nothing more is proposed than Ticks.
 func TestAnyHistory(t *testing.T) {
 	property.Check(t, func(rt *rapid.T) {
 		w := newWorld(t)
@@ -274,6 +283,7 @@ func (l *simulation) heal() {
 			l.do(l.frame(n, lease.FromAgent{Reports: rs}))
 		}
 		for range 100 {
+			l.confirmRounds()
 			l.commitOne()
 		}
 		if len(l.log) > 0 {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/lease"
 	"github.com/supnode/supnode/node/internal/timeleft"
 	sup "github.com/supnode/supnode/supervisor"
@@ -15,16 +14,14 @@ import (
 // Renewals grants lease renewals concurrently with the Machine, so that a busy machine or a slow
 // Apply cannot delay a lease (F2). The Machine approves a session when its term begins or when it
 // grants it a lease, and revokes that before it proposes to end the session (L4). In between, a
-// confirmation that began after a renewal arrived grants that renewal (L1). A confirmation is a round
-// (Begin, Answer) or, in older clusters, a committed entry (Attach, Settle).
+// round (Begin, Answer) that began after a renewal arrived grants that renewal (L1).
 //
 // Renewals is safe for concurrent use and deterministic. It makes every decision about these grants,
 // so that the simulation and the Driver differ only in their timers and I/O.
 type Renewals struct {
-	mu       sync.Mutex // guards all other fields
-	term     uint64
-	mutant   Mutant
-	byRounds bool // rounds confirm renewals, and entries do not
+	mu     sync.Mutex // guards all other fields
+	term   uint64
+	mutant Mutant
 
 	// approved has the sessions that the fast path may grant. Only the Machine adds and removes
 	// them. A grant checks this map under mu, so no grant is made after a revocation.
@@ -53,10 +50,10 @@ func NewRenewals() *Renewals {
 }
 
 // configure is called by the Machine before it approves a session or asks for a confirmation.
-func (r *Renewals) configure(cfg *Config, byRounds bool) {
+func (r *Renewals) configure(cfg *Config) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.term, r.mutant, r.byRounds = cfg.Term, cfg.Mutant, byRounds
+	r.term, r.mutant = cfg.Term, cfg.Mutant
 }
 
 // Ask queues a renewal, which the Machine also receives. It reports whether Due has changed.
@@ -94,54 +91,14 @@ func (r *Renewals) Due() Instant {
 	return r.due
 }
 
-// Overdue returns the action that confirms the queued renewals if the Machine has not done so in
-// time, or nil.
-func (r *Renewals) Overdue(now Instant) Action {
+// Overdue reports whether the queued renewals need a round because the Machine has begun none in time.
+func (r *Renewals) Overdue(now Instant) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	switch {
-	case len(r.waiting) == 0 || now < r.due || r.mutant == FastPathWaitsForMachine:
-		return nil
-	case r.byRounds:
-		return Confirm{}
-	}
-	return Propose{Version: 1, Entry: fsm.Entry{Commands: []fsm.Command{{Tick: &fsm.Tick{}}}}}
+	return len(r.waiting) > 0 && now >= r.due && r.mutant != FastPathWaitsForMachine
 }
 
-// Batch holds the renewals that wait for one entry.
-type Batch struct{ renewals []renewal }
-
-// Attach prepares an entry that is about to be proposed, and returns the renewals that wait for it.
-// The entry gets the leader's term, so that it has no effect if Raft appends it in a later one.
-func (r *Renewals) Attach(e *fsm.Entry) Batch {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.mutant != TermOmitted {
-		e.Term = r.term
-	}
-	if r.byRounds { // renewals must not wait for a slow disk
-		return Batch{}
-	}
-	return Batch{r.take()}
-}
-
-// Settle grants a batch if its entry has committed in the leader's term. term and err are the results
-// of Future.Committed.
-func (r *Renewals) Settle(b Batch, term uint64, err error, now Instant) []Granted {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	switch {
-	case err != nil && r.mutant != GrantAfterFailure:
-		return nil
-	case err == nil && term != r.term && r.mutant != GrantInOtherTerm: // another leader may have led meanwhile
-		return nil
-	case r.mutant == AttachToEarlierEntry:
-		b.renewals = append(b.renewals, r.take()...)
-	}
-	return r.grant(b.renewals, now)
-}
-
-// Ride removes the queued renewals and returns them for Commit.
+// Ride removes the queued renewals and returns them for Commit. Only the simulation and tests need it.
 func (r *Renewals) Ride() (queued []renewal) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -160,7 +117,7 @@ type Granted struct {
 	Until Instant // latest possible end of the lease
 }
 
-// Commit grants renewals that a later entry has confirmed.
+// Commit grants renewals as if a later round had confirmed them.
 func (r *Renewals) Commit(confirmed []renewal, now Instant) (grants []Granted) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -216,7 +173,7 @@ func (r *Renewals) collectGrants(s sup.Session, revoke bool) (v fastPathSession)
 func (m *Machine) approveLiveSessions() {
 	for n := range m.st.Nodes() {
 		if n.Live() {
-			m.renewals.approve(n.Name, m.downAfter(), m.batchDelay(n), m.grantFor(n, n.Session, 0))
+			m.renewals.approve(n.Name, m.downAfter(), m.batchDelay(), m.grantFor(n, n.Session, 0))
 		}
 	}
 }

@@ -180,7 +180,6 @@ func TestPlannedStopWaitsForHeartbeatOfSibling(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := commanders(t)
-			w.m.cfg.Rounds = true
 			w.drain("n1", false)
 			w.startSet(2, sup.SpreadReplicas)
 			w.drain("n1", true)

@@ -19,10 +19,8 @@ import (
 
 var threeVoters = []raft.Server{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}, {ID: "n4", Suffrage: raft.Nonvoter}}
 
-func withRounds(c *Config) { c.Rounds = true }
-
 func TestL8RoundNeedsMajorityOfLaterAnswers(t *testing.T) {
-	w := three(t, withRounds)
+	w := three(t)
 	r := w.m.renewals
 	begin := func(seq, ownTerm uint64) []raft.ServerID {
 		r.Ask(7, &lease.Renew{Session: w.session["n2"], Seq: seq}, w.now)
@@ -53,7 +51,7 @@ func TestL8RoundNeedsMajorityOfLaterAnswers(t *testing.T) {
 // Two halves of an even number of voters must not both confirm a leader.
 func TestL8RoundNeedsMoreThanHalfOfTheVoters(t *testing.T) {
 	for voters, majority := range map[int]int{1: 1, 2: 2, 3: 2, 4: 3, 5: 3, 6: 4} {
-		w := three(t, withRounds)
+		w := three(t)
 		r, q := w.m.renewals, Quorum{Self: "n1", Term: 1}
 		for i := range voters {
 			q.Servers = append(q.Servers, raft.Server{ID: raft.ServerID(fmt.Sprint("n", i+1))})
@@ -69,7 +67,7 @@ func TestL8RoundNeedsMoreThanHalfOfTheVoters(t *testing.T) {
 }
 
 func TestL8MachineGrantsOnlyRenewalsOfConfirmedRounds(t *testing.T) {
-	w := three(t, withRounds)
+	w := three(t)
 	for _, n := range []sup.NodeName{"n2", "n3"} {
 		w.up(n)
 		w.want(len(of[Confirm](w.renew(n, 0))) == 1, "the renewal of %s began no round", n)
@@ -85,7 +83,7 @@ func TestL1OnlyLargerClustersBatchRounds(t *testing.T) {
 		for i := range nodes {
 			w.member(sup.NodeName(fmt.Sprint("n", i+1)))
 		}
-		w.lead(withRounds)
+		w.lead()
 		w.up("n2")
 		w.renew("n2", 0)
 		w.advance(25 * ms)
@@ -113,7 +111,7 @@ func (v slowVoter) Term(<-chan struct{}, raft.ServerID) (uint64, error) { return
 
 // A voter may vote for a successor at any time after it has answered.
 func TestL8DriverCountsAnswerOnlyForEarlierRounds(t *testing.T) {
-	w := three(t, withRounds)
+	w := three(t)
 	r, session, seq := w.m.renewals, w.session["n2"], uint64(0)
 	begin := func() {
 		seq++
@@ -136,7 +134,7 @@ func TestL8DriverCountsAnswerOnlyForEarlierRounds(t *testing.T) {
 }
 
 func TestR1ReadWaitsForRoundAndCommitIndex(t *testing.T) {
-	w := three(t, withRounds)
+	w := three(t)
 	w.ask(start("a", nil))
 	acts := w.step(ReadAsked{ID: 1, Committed: w.index}, ReadAsked{ID: 2, Committed: w.index + 1})
 	w.want(len(of[Confirm](acts)) == 1 && len(of[Propose](acts))+len(of[ReadReady](acts)) == 0, "two reads led to %+v", acts)
@@ -149,7 +147,7 @@ func TestR1ReadWaitsForRoundAndCommitIndex(t *testing.T) {
 
 func TestL9TicksSlowDownWhileNothingChanges(t *testing.T) {
 	w := newWorld(t)
-	w.lead(withRounds)
+	w.lead()
 	count := func(d int64) int {
 		before := len(w.entries)
 		w.run(d)
@@ -192,6 +190,8 @@ type soleVoter struct {
 	afterRead func()
 }
 
+func (soleVoter) Committed() uint64 { return 1 }
+
 func (v soleVoter) Quorum() (Quorum, error) {
 	defer v.afterRead()
 	return Quorum{Servers: threeVoters[:1], Self: "n1", Term: 1}, nil
@@ -199,7 +199,7 @@ func (v soleVoter) Quorum() (Quorum, error) {
 
 // The leader may vote for a successor at any time after it has read its term.
 func TestL8OwnTermDoesNotConfirmLaterRenewal(t *testing.T) {
-	w := three(t, withRounds)
+	w := three(t)
 	r, session := w.m.renewals, w.session["n2"]
 	r.Ask(7, &lease.Renew{Session: session, Seq: 100}, w.now)
 	d := NewDriver(Options{Clock: fixedClock{now: w.now}, Voters: soleVoter{afterRead: func() {

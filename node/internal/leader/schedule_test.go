@@ -26,11 +26,11 @@ func TestSchedulesAreSilentUntilDueAndNeedAgreedTime(t *testing.T) {
 		w.run(second)
 	}
 	agree()
-	armed := w.st.Index()
+	armed := w.changes()
 	w.run(50 * second)
-	w.want(w.st.Index() == armed, "idle schedules wrote %d entries", w.st.Index()-armed)
+	w.want(w.changes() == armed, "idle schedules wrote %d entries", w.changes()-armed)
 	w.run(100 * second)
-	w.want(w.st.Index() == armed, "schedules fired after the agreed time had expired")
+	w.want(w.changes() == armed, "schedules fired after the agreed time had expired")
 	agree()
 	w.want(w.st.WantingCount() == count, "%d of %d runs began", w.st.WantingCount(), count)
 	for _, p := range of[Propose](w.seen()) {

@@ -57,24 +57,6 @@ func TestFormerAgentsAddNoStagger(t *testing.T) {
 	w.want(first == 100*ms && last == 0, "the stagger is %d with 200 more agents, and %d once they are down", first, last)
 }
 
-func TestStaggerShortensRenewalBatching(t *testing.T) {
-	for stagger, want := range map[int64]int64{100 * ms: 400 * ms, 500 * ms: 125 * ms} {
-		w := newWorld(t)
-		w.member("n2")
-		w.lead(func(c *Config) { c.MinStagger = stagger })
-		w.ready("n2")
-		w.run(stagger)
-		w.m.renewals.Ask(w.stream["n2"], &lease.Renew{Session: w.session["n2"], Seq: 100, Left: 2 * second}, w.now)
-		due := w.m.renewals.Due() - w.now
-		w.want(due == want+500*ms/8, "stagger %d: the fast path is due after %d", stagger, due)
-		w.renew("n2", 2*second)
-		w.advance(want - 1)
-		w.want(len(w.log) == 0, "stagger %d: proposed before %d", stagger, want)
-		w.advance(1)
-		w.want(len(w.log) == 1, "stagger %d: %d entries after %d, want 1", stagger, len(w.log), want)
-	}
-}
-
 func TestDigestMatchesOnlyRunningSlots(t *testing.T) {
 	w := newWorld(t)
 	w.member("n2")

@@ -17,6 +17,9 @@ const (
 
 var settings = fsm.Settings{HeartbeatInterval: 500 * ms, LeaseTTL: 3 * second, FastFailover: "loopback", EventHistory: 1 << 20}
 
+// punctual is what remains of a lease at a renewal if the previous grant came at once.
+const punctual = 2500 * ms
+
 // world is a leader machine n1 with a replicated state and a log that commits when the test says so.
 type world struct {
 	t       testing.TB
@@ -26,6 +29,7 @@ type world struct {
 	index   uint64
 	term    uint64
 	log     []Propose // proposed, not committed; oldest first
+	round   uint64    // of the latest Confirm, or 0 once it is confirmed
 	acts    []Action  // all since the last call of seen
 	wake    Instant
 	entries []fsm.Entry // committed
@@ -80,7 +84,7 @@ func (w *world) lead(opts ...func(*Config)) {
 		o(&cfg)
 	}
 	w.apply(fsm.Entry{Clock: w.st.Clock(), Commands: []fsm.Command{{Establish: &fsm.Establish{Term: w.term, Leader: cfg.Name}}}})
-	w.log, w.acts, w.wake = nil, nil, never
+	w.log, w.round, w.acts, w.wake = nil, 0, nil, never
 	w.m = New(cfg, w.now, w.st)
 	w.step(Tick{})
 }
@@ -102,6 +106,8 @@ func (w *world) step(evs ...Event) []Action {
 			}
 			a.Entry.Wall = w.now
 			w.log = append(w.log, a)
+		case Confirm:
+			w.round = a.Round
 		case Wake:
 			w.wake = a.At
 		}
@@ -122,14 +128,29 @@ func (w *world) commit() []Action {
 	return w.step(Committed{Proposal: p.Proposal, Applied: w.apply(p.Entry)})
 }
 
-// settle commits until nothing is proposed.
+// confirm lets the rounds that have begun succeed.
+func (w *world) confirm() []Action {
+	w.t.Helper()
+	round := w.round
+	if round == 0 {
+		w.t.Fatal("no round has begun")
+	}
+	w.round = 0
+	return w.step(Confirmed{Round: round})
+}
+
+// settle confirms and commits until no round is open and nothing is proposed.
 func (w *world) settle() {
 	w.t.Helper()
-	for i := 0; len(w.log) > 0; i++ {
-		if i == 1000 {
+	for i := 0; w.round != 0 || len(w.log) > 0; i++ {
+		switch {
+		case i == 1000:
 			w.t.Fatal("the machine never stops proposing")
+		case w.round != 0:
+			w.confirm()
+		default:
+			w.commit()
 		}
-		w.commit()
 	}
 }
 
@@ -154,6 +175,16 @@ func (w *world) walk(d int64, after func()) {
 		after()
 	}
 	w.now = end
+}
+
+// changes counts the committed entries that do more than advance the clock.
+func (w *world) changes() (n int) {
+	for _, e := range w.entries {
+		if len(e.Commands) != 1 || e.Commands[0].Tick == nil {
+			n++
+		}
+	}
+	return n
 }
 
 // seen returns the actions since its last call.
@@ -209,7 +240,7 @@ func (w *world) ready(nodes ...sup.NodeName) {
 	w.t.Helper()
 	for _, n := range nodes {
 		w.up(n)
-		w.renew(n, 2*second)
+		w.renew(n, punctual)
 	}
 	w.settle()
 }

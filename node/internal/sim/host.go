@@ -39,7 +39,7 @@ type host struct {
 func newHost(w *World, i int) *host {
 	h := &host{w: w, i: i, on: true, name: sup.NodeName(fmt.Sprintf("n%d", i+1)), addr: fmt.Sprintf("127.0.0.1:%d", 7001+i), reads: format.Version}
 	if w.plan.Mixed {
-		h.reads = 1
+		h.reads = w.earlierFormat()
 	}
 	h.empty()
 	h.waits = false

@@ -89,7 +89,7 @@ func (l *leadership) establish() {
 	l.renewals, l.grants, l.queries = leader.NewRenewals(), newGrantLedger(), map[raft.ServerID]int{}
 	l.grants.ttl = l.p.rep.state.Lease().TTL
 	l.shell = leader.New(leader.Config{
-		Renewals: l.renewals, Rounds: !w.plan.ByEntries, OrderedShutdown: true, Servers: []sup.NodeName{l.p.h.name},
+		Renewals: l.renewals, OrderedShutdown: true, Servers: []sup.NodeName{l.p.h.name},
 		Name: l.p.h.name, Term: l.term, Draw: w.rng.Uint64, MaxTTL: w.plan.longestTTL(), Mutant: leader.Mutant(w.mutant.leader()),
 		HasSelector: func(name string) bool { return name == selector }, Most: w.plan.Most, MinStagger: w.plan.Stagger,
 		Loopback: l.p.h.loopback(),

@@ -66,11 +66,11 @@ var mutants = []struct {
 	{"wait_from_earlier_renewal", slowConfirmations, 60, safety},
 	{"no_l3", rough(every{faultElect: 1000, faultPartition: 1500}, nil), 20, safety},
 	{"no_l4", rough(every{faultPartition: 500}, func(p *Plan) {
-		p.Commit, p.Long, p.Plain, p.Edge, p.ByEntries = 250*millisecond, 1200*millisecond, 3, true, true
+		p.Commit, p.Long, p.Plain, p.Edge = 250*millisecond, 1200*millisecond, 3, true
 	}), 300, safety},
 	{"grant_beside_before_commit", rough(every{faultPartition: 1000}, func(p *Plan) { p.Belief, p.Clients = 4*second, 1 }), 300, safety},
 	{"grant_any_session+refusals_lost", rough(every{faultPartition: 500}, func(p *Plan) {
-		p.Commit, p.Long, p.Plain, p.Edge, p.ByEntries = 250*millisecond, 1200*millisecond, 3, true, true
+		p.Commit, p.Long, p.Plain, p.Edge = 250*millisecond, 1200*millisecond, 3, true
 	}), 300, append([]string{"I4"}, safety...)},
 	{"proof_after_restore", rough(every{faultRestore: 2500, faultPartition: 1500}, func(p *Plan) { p.Plain = 2 }), 100, safety},
 	{"smaller_wait", rough(every{faultSetTTL: 300, faultElect: 2000, faultPartition: 700}, func(p *Plan) { p.Plain, p.Edge, p.Long = 3, true, 1900*millisecond }), 300, safety},
@@ -78,10 +78,7 @@ var mutants = []struct {
 	{"spawns_not_resent", rough(every{faultElect: 400, faultBreak: 400}, nil), 20, []string{"I4"}},
 	{"leftovers_forgotten", rough(every{faultKill: 1500}, func(p *Plan) { p.Most = 1 }), 5, []string{"I4"}},
 	// The fast path.
-	{"grant_after_failure", rough(every{faultElect: 700}, byEntries), 10, []string{"L1"}},
-	{"grant_in_other_term", rough(every{faultElect: 400}, byEntries), 60, []string{"L1"}},
-	{"attach_to_earlier_entry", rough(nil, func(p *Plan) { p.ByEntries, p.AtCommit, p.Busy, p.Belief = true, 10, 20*millisecond, second }), 60, []string{"L1"}},
-	{"term_omitted", rough(every{faultElect: 400}, byEntries), 20, []string{"L4"}},
+	{"term_omitted", rough(every{faultElect: 400}, func(p *Plan) { p.Belief = second }), 20, []string{"L4"}},
 	{"ttl_change_keeps_fast_path", rough(every{faultSetTTL: 500}, nil), 10, []string{"F2"}},
 	{"down_keeps_fast_path", rough(every{faultPartition: 1500}, func(p *Plan) { p.Long, p.Plain, p.Edge, p.Stale = 1500*millisecond, 3, true, 50 }), 40, []string{"L4"}},
 	{"bump_keeps_fast_path", rough(every{faultRestore: 1500, faultPartition: 1500}, func(p *Plan) { p.Plain, p.Commit = 3, 200*millisecond }), 100, []string{"L4"}},
@@ -94,11 +91,9 @@ var mutants = []struct {
 	{"round_counts_earlier_answers", staleLeaders, 150, []string{"L1"}},
 	{"term_saved_after_vote", staleLeaders, 60, []string{"L1"}},
 	{"round_counts_nonvoters", rough(every{faultServers: 300, faultElect: 500, faultPartition: 700}, func(p *Plan) { p.Plain, p.Belief = 3, 3*second }), 300, []string{"L1"}},
-	{"rounds_before_upgrade", rough(every{faultInstall: 1000}, func(p *Plan) { p.Mixed = true }), 5, []string{"E1"}},
-	{"renewals_wait_for_disk", frozenDisks, 5, []string{"L8"}},
 	{"transfer_without_disks", frozenDisks, 5, []string{"L8"}},
 	{"read_before_apply", rough(nil, func(p *Plan) { p.Voters, p.Rules = 1, rules{Reads: 60} }), 60, []string{"R1"}},
-	{"rounds_batched_like_entries", silentAgents, 10, []string{"L8"}},
+	{"rounds_always_batched", silentAgents, 10, []string{"L8"}},
 	{"no_ticks", rough(nil, nil), 5, []string{"L9"}},
 	// Bulk starts.
 	{"starts_not_paced", overloadedHosts, 2, []string{"L8"}},
@@ -208,8 +203,6 @@ var mutants = []struct {
 	{"hung_leader_stays", rough(every{faultHang: 1500}, nil), 20, []string{"I4"}},
 	{"restore_without_bump", rough(every{faultRestore: 2500, faultPartition: 1500}, func(p *Plan) { p.Plain = 2 }), 100, safety},
 }
-
-func byEntries(p *Plan) { p.ByEntries, p.Belief = true, second }
 
 // busyMachine leaves all renewals to the fast path.
 func busyMachine(p *Plan) { p.Dropped, p.KeepsLeases = 100, true }

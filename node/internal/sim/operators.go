@@ -60,6 +60,9 @@ func (h *host) serve(in bool) {
 	w.raft.join(p.rep)
 }
 
+// earlierFormat draws the format of an earlier program with which the current one works.
+func (w *World) earlierFormat() int { return format.Oldest + w.rng.IntN(format.Version-format.Oldest) }
+
 // install puts another version of the program on the host.
 func (h *host) install(version int) {
 	h.w.tracef("%s gets version %d", h.name, version)
@@ -103,7 +106,7 @@ func (w *World) loseDisk(h *host) bool {
 	h.kill(-1)
 	h.empty()
 	if w.plan.Mixed && w.percent(30) {
-		h.reads = 1
+		h.reads = w.earlierFormat()
 	}
 	h.bootIn(w.between(100*millisecond, 2*second))
 	return true
@@ -140,8 +143,11 @@ func (w *World) replaceAndUpgrade() {
 	}
 }
 
-// version returns the cluster's initial version, the newest that all initial servers support.
+// version returns the cluster's initial version, that of its data or else the newest that all initial servers support.
 func (w *World) version() int {
+	if w.plan.Mixed && w.plan.DataVersion > 0 {
+		return w.plan.DataVersion
+	}
 	least := format.Version
 	for _, h := range w.hosts[:w.plan.Voters] {
 		least = min(least, h.reads)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/format"
 )
 
 // Plan describes the cluster and the faults that a seed generates. Each seed has a few frequent
@@ -60,11 +61,11 @@ type Plan struct {
 	Survivors   bool  // that shutdown has a deadline, and its first stop waits for a process that never exits
 	LateExits   bool  // the exits of fenced children are read late, and some commands have daemons
 	Deadly      bool  // one Go child crashes the nodes that run it
-	Mixed       bool  // the cluster starts at the previous version and is upgraded
+	Mixed       bool  // the hosts start with earlier programs, and the cluster is upgraded
+	DataVersion int   // of the first state of a mixed cluster, if it is below that of the programs; otherwise 0
 	Most        int   // maximum children per entry; 0 = no limit
 	KeepsLeases bool  // no fault of the plan may cost a lease
 	Silence     int64 // agents are paused for this long, one at a time
-	ByEntries   bool  // entries confirm renewals and reads, as before cluster version 4
 	Dropped     int   // percent of renewals that reach only the fast path
 	Stagger     int64 // as in a large cluster, whose agents send digests and retry slowly
 }
@@ -135,6 +136,9 @@ func (p Plan) String() string {
 	}
 	if p.Mixed {
 		b.WriteString(" mixed")
+	}
+	if p.Mixed && p.DataVersion > 0 {
+		fmt.Fprintf(&b, " version=%d", p.DataVersion)
 	}
 	if p.Dropped > 0 {
 		fmt.Fprintf(&b, " dropped=%d%%", p.Dropped)
@@ -244,11 +248,13 @@ func (p *Plan) drawOperations(seed uint64) {
 	}
 }
 
-// drawVersion starts some clusters at the previous version.
+// drawVersion starts some clusters with earlier programs, and half of those with the data of a still earlier one.
 func (p *Plan) drawVersion(seed uint64) {
 	r := rand.New(rand.NewPCG(seed, 0x76657273696f6e))
 	if p.Mixed = r.IntN(100) < 25; !p.Mixed {
 		p.Every[faultInstall] = 0
+	} else if r.IntN(2) == 0 {
+		p.DataVersion = 1 + r.IntN(format.Oldest-1)
 	}
 }
 

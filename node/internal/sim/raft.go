@@ -47,8 +47,6 @@ type proposal struct {
 	number uint64 // the leader machine's
 	ready  int64  // true time at which a majority has it, if there is one
 	term   uint64 // in which Raft appended it
-	// settled, if not nil, receives Raft's answer, which comes before the entry is applied.
-	settled func(term uint64, err error)
 }
 
 // backup is a real snapshot of the state.
@@ -141,9 +139,6 @@ func (r *raftLog) depose(l *leadership) {
 		return
 	}
 	l.deposed = true
-	for _, p := range l.tail {
-		r.reject(p)
-	}
 	if len(l.tail) > 0 {
 		r.tails = append(r.tails, l.tail)
 		if len(r.tails) > maxTails {
@@ -195,7 +190,6 @@ func (r *raftLog) append(l *leadership, p *proposal) {
 		l = l.p.lead
 	}
 	if l.deposed || l.p.dead {
-		r.reject(p)
 		return
 	}
 	w := r.w
@@ -206,14 +200,6 @@ func (r *raftLog) append(l *leadership, p *proposal) {
 	}
 	l.tail = append(l.tail, p)
 	w.at(p.ready, tagRaft, func() { r.pump(l) })
-}
-
-// reject tells a leader that a proposal has an unknown outcome.
-func (r *raftLog) reject(p *proposal) {
-	if settled := p.settled; settled != nil {
-		p.settled = nil
-		p.by.p.post(r.w.upTo(r.w.plan.Belief), tagRaft, sourceRaft, func() { settled(0, errLost) })
-	}
 }
 
 // hang blocks the leader's disk permanently. Heartbeats continue, so the leader must transfer
@@ -268,9 +254,6 @@ func (r *raftLog) commit(p *proposal) {
 		}
 	}
 	r.tails = keep
-	if p.settled != nil {
-		p.by.p.post(100*microsecond+w.upTo(w.plan.Busy), tagRaft, sourceRaft, func() { p.settled(p.term, nil) })
-	}
 	r.push(p)
 	if (w.percent(w.plan.AtCommit) || w.losesLeaderAt(p.data)) && !w.calm {
 		w.stats.Faults[faultElect]++

@@ -12,7 +12,7 @@ import (
 // the leader, and a server may relay its stream (A8). A relay forwards opaque bytes, so it can
 // delay or break a stream but cannot change it.
 
-// drawRelay enables relays in half of the histories. Older servers do not relay.
+// drawRelay enables relays in half of the histories.
 func (p *Plan) drawRelay(seed uint64) {
 	p.Relay = rand.New(rand.NewPCG(seed, 0x72656c6179)).IntN(2) == 0
 }

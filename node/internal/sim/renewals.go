@@ -1,13 +1,11 @@
 package sim
 
 import (
-	"errors"
 	"math/rand/v2"
 	"slices"
 
 	"github.com/hashicorp/raft"
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/format/feature"
 	"github.com/supnode/supnode/internal/lease"
 	"github.com/supnode/supnode/node/internal/leader"
 	sup "github.com/supnode/supnode/supervisor"
@@ -17,10 +15,10 @@ import (
 // broken rule seldom leads to a duplicate, because the waits leave a margin.
 
 // RenewalMutants break the fast path or the confirmation rounds in the leader's own code.
-var RenewalMutants = []string{"grant_after_failure", "grant_in_other_term", "attach_to_earlier_entry", "term_omitted",
-	"ttl_change_keeps_fast_path", "down_keeps_fast_path", "bump_keeps_fast_path", "fast_grants_not_counted", "fast_path_waits_for_machine",
+var RenewalMutants = []string{"term_omitted", "ttl_change_keeps_fast_path",
+	"down_keeps_fast_path", "bump_keeps_fast_path", "fast_grants_not_counted", "fast_path_waits_for_machine",
 	"round_without_majority", "round_ignores_terms", "round_ignores_own_term", "round_counts_earlier_answers", "round_counts_nonvoters",
-	"rounds_before_upgrade", "renewals_wait_for_disk", "read_before_apply", "no_ticks", "rounds_batched_like_entries"}
+	"read_before_apply", "no_ticks", "rounds_always_batched"}
 
 // drawRenewals lets the leader's state machine miss renewals in some histories.
 func (p *Plan) drawRenewals(seed uint64) {
@@ -114,8 +112,8 @@ func (l *leadership) received(stream uint64, f lease.FromAgent) {
 
 // overdue confirms renewals for which the machine has done nothing.
 func (l *leadership) overdue() {
-	if !l.over {
-		l.do(l.renewals.Overdue(l.p.h.local()))
+	if !l.over && l.renewals.Overdue(l.p.h.local()) {
+		l.do(leader.Confirm{})
 	}
 }
 
@@ -128,17 +126,10 @@ func (l *leadership) grant(grants []leader.Granted) {
 	}
 }
 
-var errLost = errors.New("leadership lost")
-
-// propose appends an entry, whose outcome settles the renewals attached to it.
+// propose appends an entry.
 func (l *leadership) propose(act leader.Propose) {
 	l.checkProposal(act.Entry)
-	batch := l.renewals.Attach(&act.Entry)
-	l.w.raft.append(l, &proposal{data: l.w.encode(act.Entry, act.Version), by: l, number: act.Proposal, settled: func(term uint64, err error) {
-		if !l.over {
-			l.grant(l.renewals.Settle(batch, term, err, l.p.h.local()))
-		}
-	}})
+	l.w.raft.append(l, &proposal{data: l.w.encode(act.Entry, act.Version), by: l, number: act.Proposal})
 }
 
 // confirm begins a confirmation round.
@@ -173,9 +164,6 @@ func (l *leadership) query(voter raft.ServerID) {
 		if h == nil {
 			l.p.post(w.between(5*millisecond, 100*millisecond), tagRaft, sourceTimer, again)
 			return
-		}
-		if !feature.ConfirmationRounds.In(h.reads) && !h.gone {
-			w.fail("E1", "%s supports version %d but is asked for its saved term", h.name, h.reads)
 		}
 		term := h.disk.term
 		l.p.post(w.net.delay(), tagRaft, sourceRaft, func() {

@@ -173,22 +173,19 @@ func failOnShutdown(stopped chan struct{}, f raft.ApplyFuture) {
 	}
 }
 
-// Committed implements leader.Future.
-func (f *future) Committed(ctx context.Context) (term uint64, err error) {
+// awaitCommit waits for Raft's answer. The entry may be applied much later.
+func (f *future) awaitCommit(ctx context.Context) error {
 	select {
 	case <-f.committed:
-		if f.err != nil {
-			return 0, f.err
-		}
-		return f.Response().(*unapplied).term, nil
+		return f.err
 	case <-ctx.Done():
-		return 0, ctx.Err()
+		return ctx.Err()
 	}
 }
 
 // Wait implements leader.Future.
 func (f *future) Wait(ctx context.Context) (fsm.Applied, error) {
-	if _, err := f.Committed(ctx); err != nil {
+	if err := f.awaitCommit(ctx); err != nil {
 		return fsm.Applied{}, err
 	}
 	later := f.Response().(*unapplied)

@@ -104,7 +104,7 @@ func TestFuturesEndWithRaft(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), await.Timeout)
 	defer cancel()
 	for _, one := range all {
-		if _, err := one.Committed(ctx); err != nil && !errors.Is(err, raft.ErrRaftShutdown) {
+		if err := one.awaitCommit(ctx); err != nil && !errors.Is(err, raft.ErrRaftShutdown) {
 			t.Error(err)
 		}
 	}

@@ -64,19 +64,7 @@ func (r *Replica) Propose(entry []byte) leader.Future {
 
 type rejected struct{ why error }
 
-func (r rejected) Committed(context.Context) (uint64, error) { return 0, r.why }
-
 func (r rejected) Wait(context.Context) (fsm.Applied, error) { return fsm.Applied{}, r.why }
-
-// Committed implements leader.Future.
-func (p *proposal) Committed(ctx context.Context) (term uint64, err error) {
-	select {
-	case <-p.taken:
-		return p.future.Committed(ctx)
-	case <-ctx.Done():
-		return 0, ctx.Err()
-	}
-}
 
 // Wait implements leader.Future.
 func (p *proposal) Wait(ctx context.Context) (a fsm.Applied, err error) {

@@ -175,12 +175,12 @@ func (c *randomCluster) write(ctx context.Context, p *process) uint64 {
 	if err != nil {
 		panic(err)
 	}
-	proposal := p.Propose(data)
-	applied, err := proposal.Wait(ctx)
+	proposed := p.Propose(data)
+	applied, err := proposed.Wait(ctx)
 	if err != nil || p.ctx.Err() != nil {
 		return 0
 	}
-	term, _ := proposal.Committed(p.ctx)
+	term := proposed.(*proposal).future.Response().(*unapplied).term
 	c.acknowledge(p, raft.Log{Index: applied.Index, Term: term, Data: data})
 	return applied.Index
 }
