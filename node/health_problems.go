@@ -86,7 +86,7 @@ func (n *Node) remoteProblems(ctx context.Context, nodes []sup.NodeInfo) []NodeP
 		call, cancel := context.WithTimeout(ctx, n.port.Timeout(problemTimeout))
 		defer cancel()
 		err := n.port.Call(call, m.Addr, m.Name, methodProblems, struct{}{}, &found)
-		if err != nil && !peers.IsUnsupported(err) && ctx.Err() == nil {
+		if err != nil && ctx.Err() == nil {
 			return []NodeProblem{completeProblem(health.Unreachable, health.Problem{Node: m.Name, Detail: fmt.Sprintf(
 				"it does not answer %s at %s, so its ports and logs may be unavailable; check rpc.advertise and firewalls: %v",
 				n.cfg.Name, m.Addr, err)})}
@@ -155,7 +155,7 @@ func (s *server) handleClusterProblems(ctx context.Context, _ struct{}) ([]NodeP
 	return s.node.clusterProblems(ctx, service.Cluster, service.Surveyed), nil
 }
 
-// askClusterProblems falls back to what this node knows if there is no leader, or that is too old.
+// askClusterProblems falls back to what this node knows if there is no leader.
 func (n *Node) askClusterProblems(ctx context.Context) ([]NodeProblem, error) {
 	if n.router.LeaderName() != "" {
 		call, cancel := context.WithTimeout(ctx, n.port.Timeout(problemsTimeout))

@@ -10,11 +10,8 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/internal/datadir/store"
-	"github.com/supnode/supnode/internal/format/feature"
 	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/node/internal/leader"
-	"github.com/supnode/supnode/node/internal/routing"
-	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -99,25 +96,5 @@ func TestWrongClockIsAProblemOfItsServer(t *testing.T) {
 		c.awaitProblem(agent, lead, health.ClockSkew, false)
 		ahead.Store(0)
 		c.awaitProblem(agent, follower, health.ClockSkew, false)
-	})
-}
-
-// inOldCluster is a node whose cluster is older than methodClusterProblems.
-type inOldCluster struct{ service.Node }
-
-func (inOldCluster) Version() int { return int(feature.ReportedCauses) - 1 }
-
-func TestProblemsAreListedUnderAnOldLeader(t *testing.T) {
-	runScenario(t, func(c *randomCluster, _, follower, agent *host) {
-		n := agent.running()
-		old := new(Node)
-		old.host = &service.Host{Node: inOldCluster{}, Router: n.router}
-		method := old.newLeaderMethods().problems
-		method.CallAt = func(ctx context.Context, at routing.Target, q struct{}) ([]NodeProblem, error) {
-			return nil, n.port.Call(ctx, at.Addr, at.Name, "problems.unknown", q, nil)
-		}
-		n.atLeader.problems = method
-		defer c.hideLog(follower)()
-		c.awaitProblem(agent, follower, health.RaftLogMissing, true)
 	})
 }

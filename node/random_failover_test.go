@@ -35,7 +35,7 @@ func TestSilenceFindsMutants(t *testing.T) {
 	machine.SkipUnlessRelease(t)
 	const maxSchedules = 20 // a renewal may be the last of its batch
 	for mutant, want := range map[leader.Mutant]string{
-		leader.RoundsBatchedLikeEntries: "a short silence cost a lease",
+		leader.RoundsAlwaysBatched: "a short silence cost a lease",
 		leader.WaitFromConfirmation:     "the replacement was late",
 		leader.WaitFromEarlierRenewal:   "the time for fencing was cut short",
 	} {

@@ -91,11 +91,7 @@ func (a adapter) Replicas(ctx context.Context, set sup.Key, stale bool) (replica
 		if err != nil {
 			return nil, err
 		}
-		for _, c := range r.Children {
-			if c.ReplicaOf == set.Child { // an older server ignores the filter
-				replicas = append(replicas, c)
-			}
-		}
+		replicas = append(replicas, r.Children...)
 		if q.After = r.Next; q.After == "" {
 			return replicas, nil
 		}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/supnode/supnode/internal/datadir/identity"
 	"github.com/supnode/supnode/internal/datadir/store"
+	"github.com/supnode/supnode/internal/format"
 	"github.com/supnode/supnode/node/internal/consensus/bootstrap"
 	"github.com/supnode/supnode/node/internal/consensus/membership"
 	"github.com/supnode/supnode/node/internal/peers"
@@ -60,12 +61,12 @@ func TestOlderServerIsNotAdded(t *testing.T) {
 		t.Errorf("a node that just opened its port was mistaken for an old version: %v", err)
 	}
 	old.Handle(membership.MethodJoin, func(context.Context, sup.NodeName, []byte) (any, error) {
-		return membership.JoinReply{ID: "old/disk", Reads: 1}, nil
+		return membership.JoinReply{ID: "old/disk", Reads: format.Oldest}, nil
 	})
 	if err := old.Call(ctx, addrs[0], "n1", bootstrap.Method, waits, nil); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := n.AddServer(WithLeaderTimeout(ctx, 5*time.Second), "old"); !errors.As(err, &p) || p.Code != sup.CodeOlderNodes || !strings.Contains(p.Detail, "supports cluster version 1, but this cluster is at") {
+	if _, err := n.AddServer(WithLeaderTimeout(ctx, 5*time.Second), "old"); !errors.As(err, &p) || p.Code != sup.CodeOlderNodes || !strings.Contains(p.Detail, "supports cluster version 10, but this cluster is at") {
 		t.Errorf("it is added: %v", err)
 	}
 }

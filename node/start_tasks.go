@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/format/feature"
 	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/consensus/agreedtime"
@@ -95,7 +94,7 @@ func (n *Node) recordPeers(ctx context.Context) {
 		if v := n.view.Load(); n.server() == nil {
 			n.recovery.LearnAncestors(peers.WhoReply{Cluster: v.Cluster, Ancestors: v.Ancestors.Content})
 		}
-		if err := errors.Join(n.saveServersForDowngrade(), n.id.SetRequiresTokens(n.router.LeaderGuarded())); err != nil {
+		if err := errors.Join(n.forgetOldServers(), n.id.SetRequiresTokens(n.router.LeaderGuarded())); err != nil {
 			n.life.Fatal(err)
 			return
 		}
@@ -126,19 +125,13 @@ func (n *Node) locateFormerServers(ctx context.Context) {
 	}
 }
 
-// saveServersForDowngrade copies the servers to where earlier releases look for them, until the cluster
-// can no longer be downgraded.
-func (n *Node) saveServersForDowngrade() error {
-	saved, addrs := n.view.Saved(), map[sup.NodeName]string{}
-	if !saved.Servers.Known() {
+// forgetOldServers deletes the addresses that a data directory before format 7 has, once the saved view
+// has replaced them.
+func (n *Node) forgetOldServers() error {
+	if !n.view.Saved().Servers.Known() {
 		return nil
 	}
-	if !feature.View.In(saved.Version.Content) {
-		for _, s := range saved.Servers.Content {
-			addrs[s.Name] = s.Addr
-		}
-	}
-	return n.id.SetServers(addrs)
+	return n.id.ForgetServers()
 }
 
 // serversDiffer returns the current servers and whether they differ from the configured ones.

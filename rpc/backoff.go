@@ -31,8 +31,7 @@ func (p *Port) backsOff(g greeting) bool {
 	p.mu.Lock()
 	isServer := p.raft != nil
 	p.mu.Unlock()
-	holder, hasAgent := (*l).(interface{ LeaseLeft() time.Duration })
-	return !isServer && hasAgent && holder.LeaseLeft() <= 0
+	return !isServer && (*l).LeaseLeft() <= 0
 }
 
 // dialPath is one way to a node. Each has its own backoff, so that one that drops data does not block the others.

@@ -18,6 +18,6 @@
 //	p.OnSync(func(c *rpc.SyncConn) { … })
 //	p.OnMessages(func(c *rpc.MessageConn) { … })
 //	p.Handle("query", func(ctx context.Context, from sup.NodeName, body []byte) (any, error) { … })
-//	layer, err := rpc.RaftLayer[raft.ServerAddress](p, addrOf) // a raft.StreamLayer whose addresses are node names
+//	layer, err := rpc.ServeRaft(p, peers) // a raft.StreamLayer whose addresses identify servers
 //	defer p.Close()
 package rpc

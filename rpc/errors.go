@@ -33,7 +33,8 @@ func (e *NotLeader) Error() string {
 	return fmt.Sprintf("not the leader; the leader is %s at %s", e.Leader, e.Addr)
 }
 
-// RefusedError means that the peer rejected the handshake. Why is the peer's explanation.
+// RefusedError means that the peer rejected the handshake, or is too old. Either way it is running. Why has the
+// reason and the remedy.
 type RefusedError struct {
 	Node sup.NodeName // the node that was dialed
 	Addr string
@@ -42,9 +43,14 @@ type RefusedError struct {
 	Cluster string
 	// Recovered reports that Cluster was recovered from this node's cluster.
 	Recovered bool
+	// TooOld reports that this node ended the handshake, because the peer reads less than format.Oldest.
+	TooOld bool
 }
 
 func (e *RefusedError) Error() string {
+	if e.TooOld {
+		return e.Why
+	}
 	return fmt.Sprintf("node %s at %s refused the connection: %s", e.Node, e.Addr, e.Why)
 }
 
@@ -63,7 +69,7 @@ type RemoteError struct {
 
 func (e *RemoteError) Error() string { return fmt.Sprintf("node %s: %s", e.Node, e.Text) }
 
-// unserved marks the error for an unknown method. Released versions depend on this text.
+// unserved marks the error for an unknown method. Nodes of formats 10 and 11 depend on this text.
 const unserved = "is not served by node"
 
 // Unserved reports whether the peer's version does not support the method.

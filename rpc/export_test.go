@@ -26,3 +26,21 @@ func BlockAgentHandshakes(p *Port) (resume func()) {
 	p.yielding <- struct{}{}
 	return func() { <-p.yielding }
 }
+
+// RaftLayer is ServeRaft for servers identified by name alone. Only nodes for which addrOf returns
+// an address may connect.
+func RaftLayer[A ~string](p *Port, addrOf func(sup.NodeName) (addr string, ok bool)) (*Layer[A], error) {
+	return ServeRaft(p, Peers[A]{
+		Own: A(p.cfg.Node),
+		Where: func(server A) []string {
+			if addr, ok := addrOf(NodeOf(server)); ok {
+				return []string{addr}
+			}
+			return nil
+		},
+		Known: func(server A) bool {
+			_, ok := addrOf(NodeOf(server))
+			return ok
+		},
+	})
+}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
+	"github.com/supnode/supnode/internal/format"
 	"github.com/supnode/supnode/internal/lease"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -210,7 +211,7 @@ func TestGreetingAllowsUnknownFields(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if _, err := c.Write(hello(1, map[int]any{1: 3, 4: "n2", 5: "n1", 99: "of the future"})); err != nil {
+	if _, err := c.Write(hello(1, map[int]any{1: 3, 4: "n2", 5: "n1", 6: format.Version, 99: "of the future"})); err != nil {
 		t.Fatal(err)
 	}
 	_ = c.SetReadDeadline(time.Now().Add(await.Timeout))

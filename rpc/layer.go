@@ -55,24 +55,6 @@ func NodeOf[A ~string](server A) sup.NodeName {
 	return sup.NodeName(name)
 }
 
-// RaftLayer is ServeRaft for servers identified by name alone. Only nodes for which addrOf returns
-// an address may connect.
-func RaftLayer[A ~string](p *Port, addrOf func(sup.NodeName) (addr string, ok bool)) (*Layer[A], error) {
-	return ServeRaft(p, Peers[A]{
-		Own: A(p.cfg.Node),
-		Where: func(server A) []string {
-			if addr, ok := addrOf(NodeOf(server)); ok {
-				return []string{addr}
-			}
-			return nil
-		},
-		Known: func(server A) bool {
-			_, ok := addrOf(NodeOf(server))
-			return ok
-		},
-	})
-}
-
 // ServeRaft opens the port for Raft. A port has one layer at a time.
 func ServeRaft[A ~string](p *Port, peers Peers[A]) (*Layer[A], error) {
 	l := &Layer[A]{
@@ -221,8 +203,7 @@ func (l *Layer[A]) Wait(ctx context.Context) error {
 	}
 }
 
-// refuses returns the reason to reject a Raft connection, if any. The first release sends only node
-// names.
+// refuses returns the reason to reject a Raft connection, if any.
 func (l *Layer[A]) refuses(g greeting) string {
 	as := cmp.Or(g.As, string(g.From))
 	meant := cmp.Or(g.Server, string(g.To))

@@ -8,8 +8,7 @@ import (
 )
 
 // Lineage lets nodes recognize clusters that were recovered from a common ancestor. Its methods are
-// called during handshakes and must not block. If it also has a method LeaseLeft() time.Duration, a
-// handshake reports that value as the TTL when it is larger.
+// called during handshakes and must not block.
 type Lineage interface {
 	// Ancestors returns the clusters from which the local one descends.
 	Ancestors() []string
@@ -22,6 +21,8 @@ type Lineage interface {
 	EarlyContact(peer sup.NodeName, ttl time.Duration, keeps bool)
 	// HasKeepCommands reports whether the local node runs commands that outlive its lease.
 	HasKeepCommands() bool
+	// LeaseLeft returns the rest of the local lease. A handshake reports it as the TTL when it is larger.
+	LeaseLeft() time.Duration
 }
 
 // SetLineage installs l.
@@ -34,7 +35,7 @@ func (p *Port) exchangeLineage(cluster string, g greeting, r *reply) {
 	case l == nil || g.Cluster == "" || g.Cluster == cluster:
 	case cluster != "":
 		r.Ancestors = (*l).Ancestors()
-	case !feature.LeaseGreetings.In(g.Reads):
+	case !feature.LeaseGreetings.In(g.Reads): // the peer is refused, but its children run until its lease ends
 		(*l).EarlyContact(g.From, -1, false)
 	default:
 		(*l).EarlyContact(g.From, g.LeaseTTL, g.Keeps)

@@ -59,12 +59,6 @@ func readCrashReport(said []byte) *sup.Crash {
 // ctx is done first. Proof is a refused connection or a guardian's crash report at every address
 // that the name resolves to (P2). An accepted connection is held until it closes. Timeouts and
 // other errors prove nothing and are retried.
-func Probe(ctx context.Context, addr string) (refused bool) {
-	refused, _ = probe(ctx, addr, (&net.Dialer{KeepAliveConfig: keepAlive}).DialContext, resolve)
-	return refused
-}
-
-// Probe is like the package-level Probe, but uses Config.Dial if set.
 func (p *Port) Probe(ctx context.Context, addr string) (refused bool) {
 	refused, _ = p.Inquire(ctx, addr)
 	return refused

@@ -16,9 +16,9 @@ import (
 )
 
 func TestP2_RefusedIsProof(t *testing.T) {
-	addr := machine.Addr()
+	prober, addr := open(t, rpc.Config{Node: "n2"}), machine.Addr()
 	began := time.Now()
-	if !rpc.Probe(t.Context(), addr) {
+	if !prober.Probe(t.Context(), addr) {
 		t.Error("nothing listens, and the probe does not say so")
 	}
 	if d := time.Since(began); d > machine.Bound(time.Second, 10*time.Second) {
@@ -58,7 +58,7 @@ func TestP2_NothingElseIsProof(t *testing.T) {
 		"bad address": "127.0.0.1", "no such name": "n1.invalid:1",
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-		if rpc.Probe(ctx, addr) {
+		if live.Probe(ctx, addr) {
 			t.Errorf("%s: taken as a proof of death", name)
 		}
 		cancel()
@@ -72,7 +72,7 @@ func TestP2_ProbeDoesNotWarn(t *testing.T) {
 	for _, files := range []*rpc.TLSFiles{nil, issue(t, newCA(t), "n1")} {
 		p := open(t, rpc.Config{Node: "n1", HandshakeTimeout: 50 * time.Millisecond, Logger: log.logger(), TLS: files})
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-		rpc.Probe(ctx, p.Addr().String())
+		p.Probe(ctx, p.Addr().String())
 		cancel()
 		p.Close()
 	}
@@ -105,7 +105,7 @@ func TestP0_ProbeHoldsUntilLastListenerCloses(t *testing.T) {
 	refused := make(chan bool, 1)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	go func() { refused <- rpc.Probe(ctx, addr) }()
+	go func() { refused <- q.Probe(ctx, addr) }()
 	await.True(t, "a probe in the backlog", func() bool { return hasBacklog(fd) })
 	select {
 	case <-refused:

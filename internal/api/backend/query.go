@@ -74,7 +74,7 @@ type Query struct {
 	Alarms    *sup.Key `json:"listing alarms" cbor:"250,keyasint,omitempty" since:"5"` // see AlarmsQuery
 	// ReplicaOf limits a QueryChildren to one replica set of Supervisor.
 	ReplicaOf sup.ChildID `cbor:"71,keyasint,omitempty" since:"3,optional"`
-	// HasPort limits a QueryChildren to commands with a port. An older server ignores it.
+	// HasPort limits a QueryChildren to commands with a port.
 	HasPort bool `cbor:"230,keyasint,omitempty" since:"4,optional"`
 	// PullImages makes a QueryChanges resolve tags, as an apply does. Otherwise they keep their digests.
 	PullImages bool `cbor:"300,keyasint,omitempty" since:"4,optional"`

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
-	"time"
 
 	"github.com/supnode/supnode/test/expect"
 )
@@ -23,12 +22,6 @@ func refusing(t *testing.T, status int, problem, accepted string) *Client {
 	c, err := New([]string{node.URL}, "")
 	expect.NoError(t, err)
 	return c
-}
-
-func TestTimeoutIsOmittedForARouteThatLacksIt(t *testing.T) {
-	c := refusing(t, http.StatusBadRequest, `{"code": "invalid_spec", "errors": [{"location": "query.timeout", "kind": "unknown_parameter"}]}`, "")
-	c.Timeout = time.Minute
-	expect.NoError(t, c.Get(t.Context(), new(any), nil, "v1", "ports"))
 }
 
 func TestOnlyOutageReadsFallBackToStaleData(t *testing.T) {

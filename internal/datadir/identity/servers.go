@@ -1,13 +1,11 @@
 package identity
 
 import (
-	"maps"
-
 	sup "github.com/supnode/supnode/supervisor"
 	"go.etcd.io/bbolt"
 )
 
-// serversBucket maps server names to addresses. Older versions ignore it.
+// serversBucket maps server names to addresses. Only data directories before format 7 have it.
 var serversBucket = []byte("servers")
 
 // Servers returns the saved server addresses, which are only hints for finding the cluster.
@@ -19,24 +17,10 @@ func (i *Identity) Servers() map[sup.NodeName]string {
 	return kept
 }
 
-// SetServers saves the server addresses.
-func (i *Identity) SetServers(servers map[sup.NodeName]string) error {
-	if maps.Equal(servers, i.Servers()) {
+// ForgetServers deletes the saved server addresses.
+func (i *Identity) ForgetServers() error {
+	if len(i.Servers()) == 0 {
 		return nil
 	}
-	err := i.db.Update(func(tx *bbolt.Tx) error {
-		if tx.Bucket(serversBucket) != nil {
-			if err := tx.DeleteBucket(serversBucket); err != nil {
-				return err
-			}
-		}
-		b, err := tx.CreateBucket(serversBucket)
-		for name, addr := range servers {
-			if err == nil {
-				err = b.Put([]byte(name), []byte(addr))
-			}
-		}
-		return err
-	})
-	return i.writeError(err)
+	return i.writeError(i.db.Update(func(tx *bbolt.Tx) error { return tx.DeleteBucket(serversBucket) }))
 }

@@ -64,7 +64,7 @@ func (s *Service) differingFiles(ctx context.Context) (found []service.Problem) 
 	}
 	own := s.ownState()
 	for _, a := range s.survey(ctx, server, func(m *fsm.Node) bool { return m.Live() && m.Name != s.host.Peers.Name }, 0) {
-		if a.err != nil { // an earlier release, or the problem unreachable
+		if a.err != nil { // the problem unreachable reports that
 			continue
 		}
 		differs := func(field, risk string) {

@@ -181,6 +181,8 @@ type Runner interface {
 	Spawn(Spawn)
 	Stop(Stop)
 	Kill(Kill)
+	// Offer passes durable messages to an actor. Other runners ignore it.
+	Offer(Offer)
 	Lease(Lease)
 	Fence()
 	// Close kills all children, waits for them to exit and stops the runner.

@@ -27,7 +27,9 @@ type Options struct {
 	Remember func(Remember) error
 	// Exit terminates the process if a child still runs when the fence budget after the lease's
 	// deadline is used up (A3). It returns only in tests.
-	Exit   func(why string)
+	Exit func(why string)
+	// Load explains the lapses of the lease. It may be nil.
+	Load   *overload.Monitor
 	Logger hclog.Logger
 }
 
@@ -73,7 +75,6 @@ type Driver struct {
 	stopTimer func()
 	err       error                // the result of Run; setting it ends the loop
 	progress  chan RestartProgress // read by the latest call of Restart
-	load      *overload.Monitor    // may be nil
 	expiry    *expiry              // of the last session, until the next one begins
 	// paused stops the loop from reading streamEvents. Grants, timers and exits are still handled.
 	paused bool
@@ -154,7 +155,6 @@ func (d *Driver) Run(ctx context.Context) error {
 	others.Go(func() { d.maintainStream(ctx) })
 	others.Go(func() { d.persistLoop(ctx) })
 
-	d.load = overload.Of(ctx)
 	d.loop(ctx)
 
 	d.gate.finish(d.machine.ttl)
@@ -370,7 +370,7 @@ func (d *Driver) step(evs ...Event) {
 // logChanges logs significant status changes.
 func (d *Driver) logChanges(prev, cur Status) {
 	if cur.Lapses > prev.Lapses {
-		load, stopped := d.load.Read(d.overdue(prev)), prev.Children-prev.Keeps
+		load, stopped := d.o.Load.Read(d.overdue(prev)), prev.Children-prev.Keeps
 		d.log.Warn("lease lapsed; stopping children", append([]any{"session", prev.Session, "reason", cur.LastLapse,
 			"children", stopped, "kept_running", cur.Keeps}, load.LogValues()...)...)
 		if hasExpired := cur.LastLapse == notRenewed || cur.LastLapse == timerFired; hasExpired && !cur.Leaving {
@@ -383,7 +383,7 @@ func (d *Driver) logChanges(prev, cur Status) {
 	if cur.Session != prev.Session && !cur.Session.IsZero() {
 		d.log.Info("registered", "session", cur.Session)
 		if e := d.expiry; e != nil {
-			d.load.RecordLapse(e.load, e.term == d.machine.leaderTerm, e.stoppedChildren)
+			d.o.Load.RecordLapse(e.load, e.term == d.machine.leaderTerm, e.stoppedChildren)
 			d.expiry = nil
 		}
 	}
@@ -433,9 +433,7 @@ func (d *Driver) perform(a Action) {
 		}
 	case Offer:
 		for _, r := range d.gate.runners {
-			if actors, ok := r.(interface{ Offer(Offer) }); ok {
-				actors.Offer(a)
-			}
+			r.Offer(a)
 		}
 	case Lease:
 		if !d.gate.setLease(a) {

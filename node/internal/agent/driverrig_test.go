@@ -193,6 +193,8 @@ func (r *testRunner) Kill(k Kill) {
 
 func (r *testRunner) Lease(Lease) {}
 
+func (r *testRunner) Offer(Offer) {}
+
 func (r *testRunner) Fence() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

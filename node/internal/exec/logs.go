@@ -176,9 +176,6 @@ func (s *Service) findLog(ctx context.Context, k sup.Key, only sup.NodeName) (at
 			unreachable = append(unreachable, name)
 			continue
 		}
-		if p.Written == 0 && p.Next != nil && *p.Next != (guardian.LogCursor{}) {
-			p.Written = 1 // older versions do not report the time
-		}
 		if p.Written > 0 {
 			at, written[name] = append(at, name), p.Written
 		}

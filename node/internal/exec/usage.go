@@ -42,9 +42,7 @@ func (s *Service) Usage(ctx context.Context, q sup.UsageQuery) (sup.Usage, error
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		if !q.HostsOnly { // earlier releases send commands anyway
-			all.Commands = q.Top(append(all.Commands, u.Commands...)) // at once, to bound the memory
-		}
+		all.Commands = q.Top(append(all.Commands, u.Commands...)) // at once, to bound the memory
 		return u.Nodes
 	})
 	all.Nodes = append(all.Nodes, slices.Concat(reported...)...)
@@ -87,8 +85,6 @@ func (s *Service) usageOn(ctx context.Context, node sup.NodeInfo, q sup.UsageQue
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if err = s.peers.Port.Call(ctx, node.Addr, node.Name, methodUsage, q, &u); peers.IsUnsupported(err) {
-		err = errors.New("the node runs an older supnode that does not report usage")
-	}
+	err = s.peers.Port.Call(ctx, node.Addr, node.Name, methodUsage, q, &u)
 	return u, err
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/supnode/supnode/internal/container/podman"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/host/inplace"
 	"github.com/supnode/supnode/node/internal/guardian/internal/wire"
 	sup "github.com/supnode/supnode/supervisor"
@@ -53,6 +54,8 @@ type Config struct {
 
 	// Network is nil if containers cannot be private.
 	Network Network
+	// Failures collects the failures of the loops that serve private networks. It may be nil.
+	Failures *health.Tasks
 
 	// Door serves the child socket of an incarnation until the listener is closed. If it is nil,
 	// commands get no child socket.
@@ -69,6 +72,8 @@ type Network interface {
 	Siblings(sup.Key, sup.Incarnation) (names []string, listed bool, outdated <-chan struct{})
 	// ServeSiblings serves the listener of a supervisor's private container until remove closes it.
 	ServeSiblings(sup.Name, inplace.Socket) (remove func())
+	// ServeDNS serves the name server of a private container until remove closes its sockets.
+	ServeDNS(hosts string, udp, tcp *os.File) (remove func())
 	// Reserves reports whether a spec names a port, which must then not be assigned.
 	Reserves(port int) bool
 }

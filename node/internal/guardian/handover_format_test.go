@@ -92,7 +92,7 @@ func TestRestoredTaskKeepsItsStateAndExcludesTheGap(t *testing.T) {
 	p := before.Running
 	p.Program = must(json.Marshal(Program{Command: "x", Liveness: &sup.Liveness{TCP: "x"}, Ready: &sup.Ready{TCP: "x", Recheck: 1}}))
 	before.Refusal, p.Output, p.Stderr, p.ChildSocket, p.Siblings, p.Cgroup.FD, p.Ran = "", 0, 0, 0, 0, 0, time.Hour
-	p.DNS = nil
+	p.DNS, p.Credentials.Incomplete = nil, false
 	p.Schedule.Unready, p.Schedule.MayRecover = false, 0
 	c := Config{Logger: hclog.NewNullLogger(), Logs: logstore.NewLogs(t.TempDir(), LogConfig{}, hclog.NewNullLogger())}
 	r, h, gap := newRunner(c, nil, -1, new(boottime.Alarm), nil, nil), &inplace.Handover{}, int64(time.Hour)

@@ -21,7 +21,7 @@ import (
 const maxSurvivorWait = 90 * time.Second
 
 // signalAndWait sends the stop signal to the process group of a command on the host, and makes the guardian
-// wait for its survivors. An older guardian only sends the signal.
+// wait for its survivors.
 func (r *Runner) signalAndWait(t *task, s unix.Signal) {
 	wait := time.Duration(never) // the kill at the stop's deadline ends it
 	r.mu.Lock()

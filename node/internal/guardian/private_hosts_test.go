@@ -18,12 +18,7 @@ import (
 )
 
 // oneSibling is a Network with the name db.
-type oneSibling struct {
-	Network
-	tasks health.Tasks
-}
-
-func (n *oneSibling) Tasks() *health.Tasks { return &n.tasks }
+type oneSibling struct{ Network }
 
 func (*oneSibling) Siblings(sup.Key, sup.Incarnation) ([]string, bool, <-chan struct{}) {
 	return []string{"db"}, true, nil
@@ -31,10 +26,10 @@ func (*oneSibling) Siblings(sup.Key, sup.Incarnation) ([]string, bool, <-chan st
 
 func TestUnwritableHostsFileIsAProblemUntilARetrySucceeds(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		network, web := new(oneSibling), agent.Spawn{}
+		failures, web := new(health.Tasks), agent.Spawn{}
 		web.Key = sup.Key{Supervisor: "shop", Child: "web"}
 		r := &Runner{
-			config: Config{Network: network, Logger: hclog.NewNullLogger()},
+			config: Config{Network: new(oneSibling), Failures: failures, Logger: hclog.NewNullLogger()},
 			record: &runrecord.Record{Path: filepath.Join(t.TempDir(), "record")},
 		}
 		hosts := r.networkDir(web).Hosts()
@@ -43,14 +38,14 @@ func TestUnwritableHostsFileIsAProblemUntilARetrySucceeds(t *testing.T) {
 		}
 		go r.followSiblings(t.Context(), web)
 		time.Sleep(time.Minute)
-		if got := network.tasks.Problems(time.Now()); len(got) != 1 || got[0].Subject != "update the hosts file of shop/web" {
+		if got := failures.Problems(time.Now()); len(got) != 1 || got[0].Subject != "update the hosts file of shop/web" {
 			t.Errorf("without the file, the problems are %+v", got)
 		}
 		if err := os.WriteFile(hosts, nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * hostsRetry)
-		if got := network.tasks.Problems(time.Now()); len(got) != 0 {
+		if got := failures.Problems(time.Now()); len(got) != 0 {
 			t.Errorf("with the file, the problems are %+v", got)
 		}
 	})

@@ -66,18 +66,12 @@ func (p Program) checkContainer(c Config) error {
 	return err
 }
 
-// nameServer is the part of a Network that answers lookups. The method is not in Network, because adding
-// one to a released interface would break its implementations.
-type nameServer interface {
-	ServeDNS(hosts string, udp, tcp *os.File) (remove func())
-}
-
 // checkNetwork returns an error if the node cannot give a container its network.
 func (p Program) checkNetwork(c Config) error {
-	switch _, resolves := c.Network.(nameServer); {
+	switch {
 	case !p.isPrivate():
 		return nil
-	case !resolves:
+	case c.Network == nil:
 		return errors.New("this node does not support network: private")
 	}
 	return privatenet.Check()

@@ -3,6 +3,7 @@
 package guardian
 
 import (
+	"github.com/supnode/supnode/node/internal/agent"
 	"github.com/supnode/supnode/node/internal/guardian/internal/wire"
 	"golang.org/x/sys/unix"
 )
@@ -40,3 +41,6 @@ func (r *Runner) signal(t *task, s unix.Signal, target signalTarget) {
 		r.send(wire.Order{Signal: &wire.Signal{ID: t.number, Signal: int(s), Main: target == toMain}})
 	}
 }
+
+// Offer implements agent.Runner. Commands receive no messages.
+func (r *Runner) Offer(agent.Offer) {}

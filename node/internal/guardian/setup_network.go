@@ -33,13 +33,6 @@ const (
 	hostsRetry = time.Second
 )
 
-// healthTracker is the part of a Network that collects the failures of background loops, which package
-// health calls tasks. They are unrelated to the type task. The method is not in Network,
-// because adding one to a released interface would break its implementations.
-type healthTracker interface {
-	Tasks() *health.Tasks
-}
-
 func (r *Runner) networkDir(spawn agent.Spawn) privatenet.Dir {
 	return privatenet.Dir(filepath.Join(r.record.SocketDir(), "private", string(r.containerID(spawn))+".net"))
 }
@@ -53,12 +46,6 @@ func (r *Runner) prepareNetwork(spawn agent.Spawn, c *podman.Container) error {
 	dir := r.networkDir(spawn)
 	c.Hooks, c.Hosts = string(dir), dir.Hosts()
 	return dir.Create()
-}
-
-// hostname returns the host name of a private container. If an earlier release has launched it without
-// one, that is its ID.
-func (r *Runner) hostname(spawn agent.Spawn, p Program) string {
-	return cmp.Or(p.Hostname, string(r.containerID(spawn)))
 }
 
 // serveNetwork sets up the network of a private container, unless that was done before a restart in
@@ -91,8 +78,7 @@ func (r *Runner) resumeSockets(ctx context.Context, t *task, socket inplace.Sock
 }
 
 // serveSockets serves a container's listener and its resolver until ctx is done, and then closes them,
-// because open sockets keep the network namespace alive. It calls RouteReplies after a restart in place
-// too, because an earlier release may have set the network up without that.
+// because open sockets keep the network namespace alive.
 func (r *Runner) serveSockets(ctx context.Context, t *task, socket inplace.Socket) error {
 	remove := r.config.Network.ServeSiblings(t.spawn.Key.Supervisor, socket)
 	r.work.Go(func() { <-ctx.Done(); remove() })
@@ -112,7 +98,7 @@ func (r *Runner) serveSockets(ctx context.Context, t *task, socket inplace.Socke
 		r.mu.Lock()
 		t.network.dnsUDP, t.network.dnsTCP = udp, tcp
 		r.mu.Unlock()
-		remove := r.config.Network.(nameServer).ServeDNS(r.networkDir(t.spawn).Hosts(), udp, tcp)
+		remove := r.config.Network.ServeDNS(r.networkDir(t.spawn).Hosts(), udp, tcp)
 		r.work.Go(func() { <-ctx.Done(); remove() })
 	}
 	return cmp.Or(enterErr, err)
@@ -120,9 +106,7 @@ func (r *Runner) serveSockets(ctx context.Context, t *task, socket inplace.Socke
 
 // followSiblings adds new siblings to a container's hosts file until ctx is done.
 func (r *Runner) followSiblings(ctx context.Context, spawn agent.Spawn) {
-	if tracker, ok := r.config.Network.(healthTracker); ok {
-		ctx = health.WithTasks(ctx, tracker.Tasks())
-	}
+	ctx = health.WithTasks(ctx, r.config.Failures)
 	var written []string
 	for warned := false; ctx.Err() == nil; {
 		names, _, outdated := r.config.Network.Siblings(spawn.Key, spawn.Inc)
@@ -217,7 +201,7 @@ func (r *Runner) enterNetwork(ctx context.Context, t *task, dir privatenet.Dir, 
 	if ours, err := os.Stat("/proc/thread-self/ns/net"); err != nil || theirs == nil || os.SameFile(ours, theirs) {
 		return nil, errors.New("the container has no network of its own") // the rules would cut off the host
 	}
-	ownNames := []string{r.hostname(t.spawn, t.program)}
+	ownNames := []string{t.program.Hostname}
 	if id := string(t.spawn.Key.Child); slices.Contains(names, id) { // so that it can listen at its name
 		ownNames = append(ownNames, id)
 	}

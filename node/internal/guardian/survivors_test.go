@@ -125,7 +125,6 @@ func TestStopsThatDoNotWait(t *testing.T) {
 	for _, prepare := range []func(*Program){
 		func(p *Program) { p.StopSignalTo = sup.StopMain },
 		func(p *Program) { p.StopSignal = "SIGWINCH" }, // which the worker ignores by default
-		func(*Program) { r.inLoop(func() { r.guardian.version = 9 }) },
 	} {
 		p := launcherOf(`trap 'exit 7' WINCH; `+launcher, slowWorker)
 		prepare(&p)

@@ -10,15 +10,14 @@ import (
 // credentials are the values that excerpts of a run's output must hide. They are collected once, at the start, because
 // an env_file can change while the command runs.
 type credentials struct {
-	mask       secret.Mask // hides the spawn's secrets and values
-	values     []string    // those found in the variables
-	incomplete bool        // an earlier release has started the run with an env_file
+	mask   secret.Mask // hides the spawn's secrets and values
+	values []string    // those found in the variables
 }
 
 // savedCredentials are credentials in a handover, which has the secrets already.
 type savedCredentials struct {
 	Values     [][]byte // they need not be valid UTF-8
-	Incomplete bool
+	Incomplete bool     // always false, but the handovers of formats 10 and 11 have the field
 }
 
 func newCredentials(s lease.Spawn, values []string) *credentials {
@@ -37,21 +36,21 @@ func (t *task) mask() secret.Mask {
 
 // excerptSource returns the output from which a long excerpt may be taken, or nil.
 func (t *task) excerptSource() *outputTail {
-	if t.credentials == nil || t.credentials.incomplete {
+	if t.credentials == nil {
 		return nil
 	}
 	return t.exit.tail
 }
 
 func (c *credentials) save() *savedCredentials {
-	saved := &savedCredentials{Incomplete: c.incomplete}
+	saved := new(savedCredentials)
 	for _, value := range c.values {
 		saved.Values = append(saved.Values, []byte(value))
 	}
 	return saved
 }
 
-// restoreCredentials reads no file. saved is nil before format 10, and the spec then gives all but those of an env_file.
+// restoreCredentials reads no file.
 func (t *task) restoreCredentials(saved *savedCredentials) {
 	if saved == nil {
 		return
@@ -61,7 +60,6 @@ func (t *task) restoreCredentials(saved *savedCredentials) {
 		values = append(values, string(value))
 	}
 	t.credentials = newCredentials(t.spawn.Spawn, values)
-	t.credentials.incomplete = saved.Incomplete
 }
 
 // maskStatus masks the STATUS of a notification, of which the guardian has kept only the first 200 bytes.

@@ -53,7 +53,7 @@ type privateNetwork struct {
 	socket inplace.Socket // nil until the network is set up
 	failed error          // why the setup failed
 
-	// The sockets of its name server. They are nil if a release before format 7 has set it up.
+	// The sockets of its name server. They are nil until it is set up.
 	dnsUDP, dnsTCP *os.File
 }
 

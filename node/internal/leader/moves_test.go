@@ -525,6 +525,7 @@ func TestDrainThrottlesScansOfLargeNodes(t *testing.T) {
 	w.want(d.throttledUntil > looked, "the node is rescanned after the delay")
 
 	w.m.st, w.m.now = w.st, w.m.start+w.st.Lease().TTL
+	w.m.members[w.m.cfg.Name] = &member{pacer: startPacer{lateAt: w.m.now + 1}}
 	w.want(w.m.restUntil(time.Millisecond) == w.m.now, "an established leader rests")
 	w.m.members[w.m.cfg.Name] = &member{pacer: startPacer{lateAt: w.m.now}}
 	w.want(w.m.restUntil(time.Millisecond) == w.m.now+9*ms, "a leader whose grant is late does not rest")

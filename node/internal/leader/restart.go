@@ -12,7 +12,7 @@ func (m *Machine) handleRestartStep(s *stream, c *fsm.RestartStep) {
 	if s.restartStepPending || c.Node != s.node {
 		return
 	}
-	if !feature.RestartInPlace.In(m.st.Version()) { // older servers could not read the entry
+	if !feature.RestartInPlace.In(m.st.Version()) { // the entry needs that version
 		m.answerRestart(s, c, "this requires a newer cluster version; run `supnode cluster upgrade`")
 		return
 	}

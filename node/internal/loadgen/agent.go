@@ -144,6 +144,8 @@ func (r *countingRunner) Kill(k agent.Kill) { r.end(k.Key, k.Inc, sup.ExitKilled
 func (r *countingRunner) Lease(agent.Lease) {}
 func (r *countingRunner) Close()            { r.Fence() }
 
+func (r *countingRunner) Offer(agent.Offer) {}
+
 func (r *countingRunner) Fence() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

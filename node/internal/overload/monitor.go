@@ -57,21 +57,8 @@ type sample struct {
 	turn time.Duration
 }
 
-// New returns a Monitor, which measures nothing before Run.
+// New returns a Monitor, which measures nothing before Run. Read and RecordLapse also accept a nil Monitor.
 func New(cfg Config) *Monitor { return &Monitor{cfg: cfg, readPressure: readPressure} }
-
-type contextKey struct{}
-
-// With passes m to the agent, whose options are public API.
-func With(ctx context.Context, m *Monitor) context.Context {
-	return context.WithValue(ctx, contextKey{}, m)
-}
-
-// Of returns the Monitor of ctx, or nil. Read and RecordLapse accept nil.
-func Of(ctx context.Context) *Monitor {
-	m, _ := ctx.Value(contextKey{}).(*Monitor)
-	return m
-}
 
 // Run measures until ctx is done.
 func (m *Monitor) Run(ctx context.Context) {

@@ -11,8 +11,8 @@ import (
 )
 
 // This file spreads the handshakes that the agents of a large cluster make with a new leader (L7). Held
-// streams (held.go) normally make them unnecessary. The pacing applies while a server holds none, as one
-// of an earlier release does not, and to the search that follows when no held stream has opened in time.
+// streams (held.go) normally make them unnecessary. The pacing applies while a server holds none, and
+// to the search that follows when no held stream has opened in time.
 // In a small cluster, the stagger and all these waits are zero.
 
 // stagger returns a wait of the given multiple of the stagger, which is zero in a small cluster. Every

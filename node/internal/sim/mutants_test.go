@@ -65,13 +65,9 @@ var mutants = []struct {
 	{"wait_one_short", rough(every{faultPartition: 1000}, func(p *Plan) { p.GoShare, p.Stubborn, p.Jitter = 100, 60, 80*millisecond }), 60, safety},
 	{"wait_from_earlier_renewal", slowConfirmations, 60, safety},
 	{"no_l3", rough(every{faultElect: 1000, faultPartition: 1500}, nil), 20, safety},
-	{"no_l4", rough(every{faultPartition: 500}, func(p *Plan) {
-		p.Commit, p.Long, p.Plain, p.Edge = 250*millisecond, 1200*millisecond, 3, true
-	}), 300, safety},
+	{"no_l4", lateFirstGrants, 300, safety},
 	{"grant_beside_before_commit", rough(every{faultPartition: 1000}, func(p *Plan) { p.Belief, p.Clients = 4*second, 1 }), 300, safety},
-	{"grant_any_session+refusals_lost", rough(every{faultPartition: 500}, func(p *Plan) {
-		p.Commit, p.Long, p.Plain, p.Edge = 250*millisecond, 1200*millisecond, 3, true
-	}), 300, append([]string{"I4"}, safety...)},
+	{"grant_any_session+refusals_lost", lateFirstGrants, 300, append([]string{"I4"}, safety...)},
 	{"proof_after_restore", rough(every{faultRestore: 2500, faultPartition: 1500}, func(p *Plan) { p.Plain = 2 }), 100, safety},
 	{"smaller_wait", rough(every{faultSetTTL: 300, faultElect: 2000, faultPartition: 700}, func(p *Plan) { p.Plain, p.Edge, p.Long = 3, true, 1900*millisecond }), 300, safety},
 	{"read_without_index", rough(every{faultElect: 700}, func(p *Plan) { p.Belief, p.Lag, p.Rules = 3*second, 500*millisecond, rules{Reads: 60} }), 40, []string{"R1"}},
@@ -210,6 +206,10 @@ func busyMachine(p *Plan) { p.Dropped, p.KeepsLeases = 100, true }
 var (
 	staleLeaders = rough(every{faultElect: 600, faultPartition: 1000}, func(p *Plan) { p.Belief = 3 * second })
 	frozenDisks  = rough(every{faultFreeze: 2500}, func(p *Plan) { p.Long, p.KeepsLeases = 3*second, true })
+	// A partition can cut off a new session that has its first spawns but no grant, until it times out.
+	lateFirstGrants = rough(every{faultPartition: 500}, func(p *Plan) {
+		p.Commit, p.Answers, p.Long, p.Plain, p.Edge = 250*millisecond, 250*millisecond, 1200*millisecond, 3, true
+	})
 	// Children stop as late as they may, after grants that came long after their renewals.
 	slowConfirmations = rough(every{faultPartition: 700, faultElect: 4000}, func(p *Plan) {
 		p.Plain, p.Edge, p.GoShare, p.Stubborn, p.Long = 3, true, 100, 90, 2*second

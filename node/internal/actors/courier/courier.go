@@ -13,6 +13,7 @@ import (
 
 	"github.com/supnode/supnode/internal/actors/actorhost"
 	"github.com/supnode/supnode/internal/actors/ref"
+	"github.com/supnode/supnode/internal/host/pause"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -46,11 +47,12 @@ type Port interface {
 	DialMessages(ctx context.Context, addr string, to sup.NodeName) (*rpc.MessageConn, error)
 }
 
-// Config configures a Courier. Only Logger is optional.
+// Config configures a Courier. Only Pauses and Logger are optional.
 type Config struct {
 	Node      sup.NodeName
 	Port      Port
 	Directory Directory
+	Pauses    *pause.Clock // of a local node; timeouts then do not count the pauses of its process
 	Logger    hclog.Logger
 }
 
@@ -59,6 +61,7 @@ type Courier struct {
 	node   sup.NodeName
 	port   Port
 	dir    Directory
+	pauses *pause.Clock
 	log    hclog.Logger
 	system *actorhost.System
 
@@ -92,7 +95,7 @@ type target struct {
 func New(c Config) *Courier {
 	c.Logger = cmp.Or(c.Logger, hclog.NewNullLogger())
 	r := &Courier{
-		node: c.Node, port: c.Port, dir: c.Directory, log: c.Logger, peers: map[target]*peerConn{},
+		node: c.Node, port: c.Port, dir: c.Directory, pauses: c.Pauses, log: c.Logger, peers: map[target]*peerConn{},
 		routes: map[ref.Place]*route{}, receivers: map[sup.NodeName]*receiver{},
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
@@ -150,15 +153,6 @@ func (c *Courier) Stats() Stats {
 		s.Calls += calls
 	}
 	return s
-}
-
-// dial opens a stream to a node.
-func (c *Courier) dial(t target) (stream, error) {
-	conn, err := c.port.DialMessages(c.ctx, t.addr, t.node)
-	if err != nil {
-		return nil, err
-	}
-	return conn, nil
 }
 
 // start runs f on a goroutine that Close waits for; false when the courier is closed.

@@ -40,6 +40,7 @@ type slowValue int
 var decodeGate chan struct{}
 
 func (k *slowValue) UnmarshalJSON(b []byte) (err error) {
+	<-decodeGate // tells the test that the decoding has begun
 	<-decodeGate
 	*(*int)(k), err = strconv.Atoi(string(b))
 	return err
@@ -100,6 +101,8 @@ func (b *fakeDirectory) Find(ctx context.Context, k actor.Key, not actor.Incarna
 
 func (b *fakeDirectory) Missed(actor.Key, actor.Incarnation) {}
 
+func (b *fakeDirectory) ClosedErr() error { return actor.ErrClosed }
+
 // host is a node with actors and nothing else.
 type host struct {
 	t             testing.TB
@@ -115,7 +118,7 @@ type host struct {
 	once          sync.Once
 }
 
-func newHost(t testing.TB, name sup.NodeName, b *fakeDirectory, old bool) *host {
+func newHost(t testing.TB, name sup.NodeName, b *fakeDirectory) *host {
 	h := &host{t: t, name: name, fakeDirectory: b, began: make(chan int, 100), letGo: make(chan struct{}), started: make(chan actor.Key, 100)}
 	h.open.Store(true)
 	var err error
@@ -188,12 +191,9 @@ func (h *host) run(id string, inc actor.Incarnation) {
 	h.fakeDirectory.write(k, courier.Place{Node: h.name, Addr: h.port.Advertise(), Incarnation: inc})
 }
 
-func pair(t testing.TB) (a, b *host) { return pairOf(t, false, false) }
-
-// pairOf returns two hosts, either of which may use the legacy protocol.
-func pairOf(t testing.TB, oldA, oldB bool) (a, b *host) {
+func pair(t testing.TB) (a, b *host) {
 	shared := &fakeDirectory{places: map[actor.Key]courier.Place{}, moved: make(chan struct{})}
-	return newHost(t, "a", shared, oldA), newHost(t, "b", shared, oldB)
+	return newHost(t, "a", shared), newHost(t, "b", shared)
 }
 
 func bounded(t testing.TB) context.Context {
@@ -241,7 +241,7 @@ func TestRule_S41_BrokenStreamIsUnknownOutcome(t *testing.T) {
 // A call follows a child that has moved and runs once.
 func TestRule_S40_CallFollowsItsChild(t *testing.T) {
 	a, b := pair(t)
-	c := newHost(t, "c", a.fakeDirectory, false)
+	c := newHost(t, "c", a.fakeDirectory)
 	b.run("w", 1)
 	ref := a.system.Ref("s", "w")
 	if n, err := add.Call(bounded(t), ref, 1); n != 1 || err != nil {
@@ -295,15 +295,9 @@ func TestCastsKnowTheirIncarnation(t *testing.T) {
 	}
 }
 
-// One sender's calls and casts arrive in order, at any volume and between any versions.
+// One sender's calls and casts arrive in order, at any volume.
 func TestRule_S42_PerSenderOrder(t *testing.T) {
-	for name, old := range map[string][2]bool{"new": {}} {
-		t.Run(name, func(t *testing.T) { inOrder(t, old) })
-	}
-}
-
-func inOrder(t *testing.T, old [2]bool) {
-	a, b := pairOf(t, old[0], old[1])
+	a, b := pair(t)
 	b.run("w", 1)
 	ref := a.system.Ref("s", "w")
 	var want []int
@@ -323,6 +317,47 @@ func inOrder(t *testing.T, old [2]bool) {
 	}
 	if s := a.courier.Stats(); s.Lost != 0 || s.Sent < 5000 || s.Queued != 0 {
 		t.Errorf("%+v", s)
+	}
+}
+
+// Messages on a peer's previous stream are delivered before those on its new stream.
+func TestRule_S42_OrderOutlivesBrokenStream(t *testing.T) {
+	decodeGate = make(chan struct{})
+	a, b := pair(t)
+	free := sync.OnceFunc(func() { close(decodeGate) })
+	t.Cleanup(free)
+	b.run("w", 1)
+	send := func(casts ...actor.Incoming) {
+		t.Helper()
+		conn, err := a.port.DialMessages(bounded(t), b.port.Advertise(), "b")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		if err := conn.Write(courier.EncodeCasts(actor.Key{Supervisor: "s", Child: "w"}, casts)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	delivered := func() []int {
+		all, err := notes.Call(bounded(t), b.system.Ref("s", "w"), struct{}{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return all
+	}
+	send(actor.Incoming{Type: "clerk.knot", Value: []byte("1")}, actor.Incoming{Type: "clerk.note", Value: []byte("2")})
+	decodeGate <- struct{}{} // the first stream is being served, and its first message waits for free
+	send(actor.Incoming{Type: "clerk.note", Value: []byte("3")})
+	for range 100 {
+		time.Sleep(time.Millisecond) // poll interval
+		if got := delivered(); len(got) != 0 {
+			t.Fatalf("%v arrived while the first message was being decoded, want nothing", got)
+		}
+	}
+	free()
+	await.True(t, "all are delivered", func() bool { return len(delivered()) == 3 })
+	if got, want := delivered(), []int{1, 2, 3}; !slices.Equal(got, want) {
+		t.Errorf("the messages arrived as %v, want %v", got, want)
 	}
 }
 

@@ -33,4 +33,6 @@ type Directory interface {
 	Ask(ctx context.Context, k actor.Key) (Place, error)
 	// Missed reports that an incarnation was not at its location, so a cache can drop it.
 	Missed(k actor.Key, inc actor.Incarnation)
+	// ClosedErr returns actor.ErrClosed, with the cause if the node has failed.
+	ClosedErr() error
 }

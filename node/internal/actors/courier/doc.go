@@ -26,5 +26,5 @@
 // Senders append frames (frame.go) to a peerConn, whose goroutine writes them in batches. Child and
 // type names are sent once per stream and then referred to by number. On the other node a receiver
 // decodes frames in place, and runs the handler of an isolated call on its own goroutine
-// (inline.go). legacy.go translates frames for peers that only support the older CBOR protocol.
+// (inline.go).
 package courier

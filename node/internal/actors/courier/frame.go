@@ -119,7 +119,7 @@ func appendText[T ~string | ~[]byte](b []byte, t T) []byte {
 
 func appendKey(b []byte, k actor.Key) []byte { return appendText(appendText(b, k.Supervisor), k.Child) }
 
-// value is an encoded message or reply. It has both encodings while the peer's protocol is unknown.
+// value is an encoded message or reply.
 type value struct{ wire, json []byte }
 
 // Value encodings.
@@ -132,13 +132,10 @@ func (v value) size() int { return len(v.wire) + len(v.json) }
 
 // appendTo appends v as the last field of a frame.
 func (v value) appendTo(b []byte) []byte {
-	switch {
-	case v.json == nil:
+	if v.json == nil {
 		return append(append(b, isWire), v.wire...)
-	case v.wire == nil:
-		return append(append(b, isJSON), v.json...)
 	}
-	return append(appendText(append(b, isWire|isJSON), v.wire), v.json...)
+	return append(append(b, isJSON), v.json...)
 }
 
 // value reads the last field of a frame. Unlike a struct, its results stay in registers.
@@ -148,7 +145,7 @@ func (p *frame) value() (wire, json []byte) {
 		wire = p.b
 	case isJSON:
 		json = p.b
-	case isWire | isJSON:
+	case isWire | isJSON: // from a node of format 10 or 11, until its first stream to this node is open
 		wire = p.text()
 		json = p.b
 	default:

@@ -52,37 +52,32 @@ func resultHandlers(b *actor.Typed[*clerk]) {
 }
 
 func TestRule_S61_LocalAndRemoteErrorsMatch(t *testing.T) {
-	for name, old := range map[string][2]bool{"new": {}} {
-		t.Run(name, func(t *testing.T) {
-			a, b := pairOf(t, old[0], old[1])
-			b.run("w", 1)
-			for _, at := range []*host{a, b} {
-				ref := at.system.Ref("s", "w")
-				both := name == "new" || at == b
-				var failed *actor.HandlerError
-				var none *actor.NoAnswerError
-				_, err := fail.Call(bounded(t), ref, "empty")
-				if !errors.As(err, &failed) || errors.As(err, &none) || err.Error() != errEmpty.Error() || failed.Node != "b" || failed.Key != ref.Key() || failed.Type != "clerk.fail" {
-					t.Errorf("%s: handler error: %#v", at.name, err)
-				}
-				if _, err = fail.Call(bounded(t), ref, "busy"); !errors.As(err, &failed) || both && !errors.Is(err, actor.ErrBusy) {
-					t.Errorf("%s: error from a nested call: %#v", at.name, err)
-				}
-				var panicked *actor.PanicError
-				if _, err = fail.Call(bounded(t), ref, "panic"); !errors.As(err, &panicked) || !errors.As(err, &none) || !none.Begun || errors.As(err, &failed) {
-					t.Errorf("%s: a panic: %#v", at.name, err)
-				}
-				await.True(t, "it has ended", func() bool { return b.system.Stats().Actors == 0 })
-				b.run("w", at.next())
-				var wrong *actor.MessageError
-				if _, err = alien.Call(bounded(t), ref, 1); !errors.As(err, &wrong) || !errors.As(err, &none) || none.Begun || !errors.Is(err, actor.ErrUnhandled) {
-					t.Errorf("%s: no handler: %#v", at.name, err)
-				}
-				if _, err = add.Call(bounded(t), ref.PinnedTo(1), 1); !errors.As(err, &none) || !errors.Is(err, actor.ErrStale) {
-					t.Errorf("%s: a former incarnation: %#v", at.name, err)
-				}
-			}
-		})
+	a, b := pair(t)
+	b.run("w", 1)
+	for _, at := range []*host{a, b} {
+		ref := at.system.Ref("s", "w")
+		var failed *actor.HandlerError
+		var none *actor.NoAnswerError
+		_, err := fail.Call(bounded(t), ref, "empty")
+		if !errors.As(err, &failed) || errors.As(err, &none) || err.Error() != errEmpty.Error() || failed.Node != "b" || failed.Key != ref.Key() || failed.Type != "clerk.fail" {
+			t.Errorf("%s: handler error: %#v", at.name, err)
+		}
+		if _, err = fail.Call(bounded(t), ref, "busy"); !errors.As(err, &failed) || !errors.Is(err, actor.ErrBusy) {
+			t.Errorf("%s: error from a nested call: %#v", at.name, err)
+		}
+		var panicked *actor.PanicError
+		if _, err = fail.Call(bounded(t), ref, "panic"); !errors.As(err, &panicked) || !errors.As(err, &none) || !none.Begun || errors.As(err, &failed) {
+			t.Errorf("%s: a panic: %#v", at.name, err)
+		}
+		await.True(t, "it has ended", func() bool { return b.system.Stats().Actors == 0 })
+		b.run("w", at.next())
+		var wrong *actor.MessageError
+		if _, err = alien.Call(bounded(t), ref, 1); !errors.As(err, &wrong) || !errors.As(err, &none) || none.Begun || !errors.Is(err, actor.ErrUnhandled) {
+			t.Errorf("%s: no handler: %#v", at.name, err)
+		}
+		if _, err = add.Call(bounded(t), ref.PinnedTo(1), 1); !errors.As(err, &none) || !errors.Is(err, actor.ErrStale) {
+			t.Errorf("%s: a former incarnation: %#v", at.name, err)
+		}
 	}
 }
 

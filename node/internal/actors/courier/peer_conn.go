@@ -122,8 +122,7 @@ const quickValue = 1 << 10
 func (l *peerConn) castFast(r *route, typ string, inc actor.Incarnation, value []byte) bool {
 	l.mu.Lock()
 	x := r.window
-	if x == nil || x.era != l.era || x.typ != typ || x.inc != inc || l.conn == nil || !x.hasRoom() ||
-		x.reserved == 0 ||
+	if x == nil || x.era != l.era || x.typ != typ || x.inc != inc || l.conn == nil || !x.hasRoom() || x.reserved == 0 ||
 		l.waits.messages+l.inFlight.messages >= MaxQueued || len(l.out)+l.inFlight.bytes > MaxQueuedBytes-quickValue ||
 		len(value) > quickValue {
 		l.mu.Unlock()

@@ -13,7 +13,7 @@ import (
 	"github.com/supnode/supnode/rpc"
 )
 
-// stream transports frames. It is an *rpc.MessageConn or a legacy adapter.
+// stream transports frames. It is an *rpc.MessageConn, except in tests.
 type stream interface {
 	Write(frames []byte) error
 	Free() bool                       // Write takes rpc.SmallWrite bytes without waiting
@@ -24,14 +24,12 @@ type stream interface {
 
 // run dials the peer and sends frames until the stream is idle or breaks.
 func (l *peerConn) run() {
-	conn, err := l.c.dial(l.t)
-	if err == nil {
-		err = l.open(conn)
-	}
+	conn, err := l.c.port.DialMessages(l.c.ctx, l.t.addr, l.t.node)
 	if err != nil {
 		l.end(err)
 		return
 	}
+	l.open(conn)
 	stop := context.AfterFunc(l.c.ctx, conn.Close)
 	defer stop()
 	broken := make(chan error, 1)
@@ -46,12 +44,11 @@ func (l *peerConn) run() {
 }
 
 // open attaches a new stream.
-func (l *peerConn) open(conn stream) error {
+func (l *peerConn) open(conn stream) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.conn, l.failed, l.why, l.stalled = conn, time.Time{}, nil, false
 	l.wakeAll()
-	return nil
 }
 
 // write sends queued frames. It returns nil after detaching an idle stream.

@@ -222,3 +222,4 @@ type emptyDirectory struct{ Directory }
 
 func (emptyDirectory) Known(actor.Key) (Place, bool)       { return Place{}, false }
 func (emptyDirectory) Missed(actor.Key, actor.Incarnation) {}
+func (emptyDirectory) ClosedErr() error                    { return actor.ErrClosed }

@@ -18,8 +18,8 @@ import (
 // errNotRunning means that the peer does not run the child. Nothing was sent.
 var errNotRunning = errors.New("the child is not running on the peer")
 
-// reserve obtains a reservation for the child. It proceeds without one if the peer is too old or
-// does not respond in time. mu is held, and released while waiting.
+// reserve obtains a reservation for the child. It proceeds without one if the peer does not
+// respond in time. mu is held, and released while waiting.
 func (l *peerConn) reserve(ctx context.Context, r *route, to actor.Ref) error {
 	var timeout <-chan time.Time
 	for {

@@ -11,7 +11,6 @@ import (
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/internal/actors/actorhost"
 	"github.com/supnode/supnode/internal/actors/ref"
-	"github.com/supnode/supnode/internal/host/pause"
 )
 
 // maxRoutes limits the route cache.
@@ -98,7 +97,7 @@ func (c *Courier) find(ctx context.Context, to actor.Ref, not actor.Incarnation)
 	}
 	woken, release, err := c.system.Woken(to)
 	if errors.Is(err, actor.ErrClosed) {
-		return nil, c.closedErr()
+		return nil, c.dir.ClosedErr()
 	}
 	if err != nil {
 		return nil, err
@@ -111,7 +110,7 @@ func (c *Courier) find(ctx context.Context, to actor.Ref, not actor.Incarnation)
 		at, found, err := c.dir.Find(ctx, to.Key(), not, woken)
 		switch {
 		case c.refusing.Load():
-			return nil, c.closedErr()
+			return nil, c.dir.ClosedErr()
 		case err != nil:
 			return nil, err
 		case !found:
@@ -151,10 +150,7 @@ func (c *Courier) withDefaultTimeout(ctx context.Context, d time.Duration) (cont
 	if _, bounded := ctx.Deadline(); bounded {
 		return ctx, func() {}
 	}
-	if host, ok := c.dir.(interface{ Pauses() *pause.Clock }); ok { // a field of Config would be public API
-		return host.Pauses().WithTimeout(ctx, d)
-	}
-	return context.WithTimeout(ctx, d)
+	return c.pauses.WithTimeout(ctx, d)
 }
 
 // timeoutError returns ctx's error, with why attached to a timeout.
@@ -163,12 +159,4 @@ func timeoutError(ctx context.Context, why error) error {
 		return fmt.Errorf("%w: %w", actor.ErrTimeout, why)
 	}
 	return ctx.Err()
-}
-
-// closedErr returns actor.ErrClosed, with the cause if the directory knows one.
-func (c *Courier) closedErr() error {
-	if host, ok := c.dir.(interface{ ClosedErr() error }); ok {
-		return host.ClosedErr()
-	}
-	return actor.ErrClosed
 }

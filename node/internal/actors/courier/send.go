@@ -44,7 +44,7 @@ func (m *message) release() {
 
 func (m *message) isOverdue() bool { return !m.deadline.IsZero() && time.Now().After(m.deadline) }
 
-// write encodes the value in the protocol of the peer.
+// write encodes the value, unless it is encoded already.
 func (m *message) write(l *peerConn) (err error) {
 	if m.buffer != nil {
 		m.wire, err = m.of.Append((*m.buffer)[:0])
@@ -107,7 +107,7 @@ func (c *Courier) cast(ctx context.Context, m *message) (err error) {
 	var not actor.Incarnation
 	for {
 		if c.refusing.Load() {
-			return c.closedErr()
+			return c.dir.ClosedErr()
 		}
 		r, previous := c.current(&m.to, not), err
 		if r == nil {
@@ -218,7 +218,7 @@ func (c *Courier) deliver(ctx context.Context, m *message) (a answer, err error)
 	var not actor.Incarnation // known to have exited
 	for {
 		if m.sent = false; c.refusing.Load() {
-			return a, c.closedErr()
+			return a, c.dir.ClosedErr()
 		}
 		r := c.current(&m.to, not)
 		if r == nil {

@@ -84,9 +84,6 @@ func (a *answer) err(node sup.NodeName, k actor.Key, typ string) error {
 		return actor.ErrTimeout
 	case rpc.VerdictFailed:
 		cause := actor.ErrorFromNames(strings.Fields(a.stack))
-		if cause == nil {
-			cause = actor.Cause(a.cause) // older nodes send no names
-		}
 		return &actor.HandlerError{Node: string(node), Key: k, Type: typ, Text: a.text, Err: cause}
 	case rpc.VerdictPanic:
 		return &actor.PanicError{Key: k, Type: typ, Value: a.text, Stack: a.stack}

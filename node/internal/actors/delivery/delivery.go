@@ -105,7 +105,7 @@ type Message struct {
 	Type    string        `cbor:"3,keyasint"`
 	Value   []byte        `cbor:"4,keyasint"`
 	Timeout time.Duration `cbor:"5,keyasint"`
-	// Omitted when zero, so that older nodes compute the same hash for JSON messages.
+	// Omitted when zero, so that JSON messages keep the hashes that the state has stored.
 	Wire   bool              `cbor:"6,keyasint,omitempty"`
 	Pinned actor.Incarnation `cbor:"7,keyasint,omitempty"`
 }

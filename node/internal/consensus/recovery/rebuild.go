@@ -27,7 +27,7 @@ type foreignLease struct {
 // HasKeepCommands implements rpc.Lineage.
 func (t *Tracker) HasKeepCommands() bool { return t.running.Load() && t.node.HasKeepCommands() }
 
-// LeaseLeft lets a handshake report an extended lease; see rpc.Lineage.
+// LeaseLeft implements rpc.Lineage.
 func (t *Tracker) LeaseLeft() time.Duration {
 	if !t.running.Load() {
 		return 0

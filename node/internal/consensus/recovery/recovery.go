@@ -83,22 +83,28 @@ func (t *Tracker) CheckStart(ctx context.Context, disk raft.StableStore) error {
 	return replica.Save(disk, RecordKey, Record{})
 }
 
-// probeLost returns the names of the lost servers that answer and still have data.
+// probeLost returns the names of the lost servers that answer and may still have data.
 func (t *Tracker) probeLost(ctx context.Context, lost []peers.Server) string {
 	alive := make([]string, len(lost))
 	var wg sync.WaitGroup
 	for i, s := range lost {
 		wg.Go(func() {
 			var who peers.WhoReply
-			var refused *rpc.RefusedError
 			err := t.peers.Call(ctx, s, peers.MethodWho, peers.WhoRequest{Node: t.peers.Name}, &who)
-			if err == nil && who.HasState() || errors.As(err, &refused) && refused.Cluster != "" {
+			if err == nil && who.HasState() || mayHaveState(err) {
 				alive[i] = string(s.Name)
 			}
 		})
 	}
 	wg.Wait()
 	return strings.Join(slices.DeleteFunc(alive, func(name string) bool { return name == "" }), ", ")
+}
+
+// mayHaveState reports whether a failed call has reached a server that belongs to a cluster, or one that is
+// too old to be asked.
+func mayHaveState(err error) bool {
+	refused, ok := errors.AsType[*rpc.RefusedError](err)
+	return ok && (refused.Cluster != "" || refused.TooOld)
 }
 
 // CameFrom reports whether the local cluster descends from cluster by recovery.

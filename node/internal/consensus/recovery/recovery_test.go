@@ -1,9 +1,13 @@
 package recovery
 
 import (
+	"encoding/binary"
 	"errors"
+	"io"
+	"net"
 	"path/filepath"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -11,12 +15,16 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/fxamacker/cbor/v2"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/datadir/identity"
+	"github.com/supnode/supnode/internal/format"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
 	"github.com/supnode/supnode/node/internal/lifetime"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/rpc"
+	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/machine"
 	"github.com/supnode/supnode/test/virtualtime"
 )
 
@@ -111,5 +119,33 @@ func TestBootstrapWaitsForForeignLeases(t *testing.T) {
 				t.Errorf("lease_ttl %s: waited %s, want %s", ttl, time.Since(start), want)
 			}
 		})
+	}
+}
+
+// The handshake refuses a server below format.Oldest, so it cannot say whether it has newer data.
+func TestOldServerIsNotTakenForLost(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	expect.NoError(t, err)
+	reply, err := cbor.Marshal(map[int]any{1: true, 2: "old", 9: format.Oldest - 1})
+	expect.NoError(t, err)
+	var server sync.WaitGroup
+	defer server.Wait()
+	defer l.Close()
+	server.Go(func() {
+		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+			_, _ = c.Write(append(binary.BigEndian.AppendUint32([]byte("SUPN\x01"), uint32(len(reply))), reply...))
+			_, _ = io.Copy(io.Discard, c)
+			c.Close()
+		}
+	})
+	port, err := rpc.Open(rpc.Config{Node: "n1", Listen: "127.0.0.1:0"})
+	expect.NoError(t, err)
+	defer port.Close()
+	lost := []peers.Server{{Name: "old", Addr: l.Addr().String()}, {Name: "dead", Addr: machine.Addr()}}
+	client := peers.NewClient("n1", port, peers.NewBook(lost, nil), fsm.Lease{TTL: int64(3 * time.Second)})
+	log := hclog.NewNullLogger()
+	tracker := New(&fakeAgent{}, nil, client, lifetime.New("n1", log), log)
+	if alive := tracker.probeLost(t.Context(), lost); alive != "old" {
+		t.Errorf("probeLost() = %q, want %q", alive, "old")
 	}
 }

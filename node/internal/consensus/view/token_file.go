@@ -14,18 +14,17 @@ import (
 	"github.com/supnode/supnode/internal/host/durable"
 )
 
-// TokenFile is the file in which earlier releases keep the stored tokens. It is complete while the cluster
-// can be downgraded. Afterwards it has no hashes, and only keeps the loss of File from reviving file tokens.
+// TokenFile is the file in which a data directory of format 6 has the stored tokens. It is now written
+// without hashes, and only keeps the loss of File from reviving file tokens.
 const TokenFile = "stored-tokens.json"
 
 // tokenFile is the content of TokenFile.
 type tokenFile struct {
 	Cluster string
-	List    *fsm.TokenList // without tokens on an agent
-	Servers []string       `json:",omitempty"` // to which an agent refers clients
+	List    *fsm.TokenList // has tokens only on a server of format 6
 }
 
-// mergeTokenFile takes the tokens that an earlier release has saved, if they are newer. upgraded means
+// mergeTokenFile takes the tokens of a data directory of format 6, if they are newer. upgraded means
 // that the directory has no saved view.
 func (v *View) mergeTokenFile(dir string, upgraded bool) error {
 	if feature.View.In(v.Version.Content) {
@@ -64,11 +63,7 @@ func (v *View) writeTokenFile(dir string) error {
 	if !v.StoresTokens() {
 		return os.RemoveAll(path)
 	}
-	f := tokenFile{v.Cluster, &fsm.TokenList{Index: v.TokenMode.Content}, v.TokenState().Servers}
-	if v.HasTokens() && !feature.View.In(v.Version.Content) {
-		f.List = &v.Tokens.Content
-	}
-	text, err := json.Marshal(f)
+	text, err := json.Marshal(tokenFile{v.Cluster, &fsm.TokenList{Index: v.TokenMode.Content}})
 	if err != nil {
 		return err
 	}

@@ -120,7 +120,7 @@ func (l leader) checkServers(ctx context.Context, r repository) error {
 		case answered:
 			return fmt.Errorf("server %s cannot open the repository, as every server must: %s",
 				other.Name, volumes.FailureOf(refusal).Cause)
-		case peers.IsUnsupported(err), err != nil && l.awaitDown(ctx, other.Name):
+		case err != nil && l.awaitDown(ctx, other.Name):
 			l.log.Warn("cannot check that a server opens the backup repository", "node", other.Name, "error", err)
 		case err != nil:
 			return fmt.Errorf("server %s is up, but cannot be asked whether it opens the repository: %s", other.Name, peers.Describe(err))

@@ -76,7 +76,7 @@ func (s *Service) discard(ctx context.Context, d sup.Digest) (err error) {
 		plan, err := s.FetchPlan(ctx, PlanRequest{Only: d, Settle: true})
 		if err != nil {
 			return err
-		} else if !plan.Settled || plan.bundle(d) != nil {
+		} else if plan.bundle(d) != nil {
 			return errors.New("the bundle may have been uploaded again")
 		}
 	}

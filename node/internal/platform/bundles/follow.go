@@ -49,7 +49,7 @@ type Plan struct {
 	Unpack  []sup.Digest   `cbor:"2,keyasint,omitempty"`           // trees that the node may have to run
 	Keep    []sup.Digest   `cbor:"3,keyasint,omitempty"`           // current and previous trees
 	Sources []peers.Server `cbor:"4,keyasint,omitempty"`           // where to fetch, in order
-	Settled bool           `cbor:"5,keyasint,omitempty" since:"5"` // an older leader ignores Settle
+	Settled bool           `cbor:"5,keyasint,omitempty" since:"5"` // repeats Settle, which nodes of formats 10 and 11 check
 }
 
 func (p *Plan) bundle(d sup.Digest) *fsm.Bundle {

@@ -121,11 +121,9 @@ func (l *Leader) Pin(ctx context.Context, spec sup.Spec) (sup.Spec, *sup.Problem
 			pins[source.Image] = source.Image + "@" + sup.Image(reply.Digest)
 			l.hold(ctx, pins[source.Image])
 		}
-		if reply.Config != nil { // an earlier release sends none
-			l.remember(cmp.Or(pins[source.Image], source.Image), podman.Image{
-				Config: *reply.Config, Entrypoint: reply.Entrypoint, CmdWords: reply.CmdWords,
-			})
-		}
+		l.remember(cmp.Or(pins[source.Image], source.Image), podman.Image{
+			Config: reply.Config, Entrypoint: reply.Entrypoint, CmdWords: reply.CmdWords,
+		})
 	}
 	return spec.WithImages(pins), nil
 }

@@ -78,8 +78,7 @@ func (s *server) connectSibling(ctx context.Context, q siblingRequest) (net.Conn
 		if h.retry {
 			wait = min(wait, pause)
 		} else {
-			// A replica can listen before it is ready, and an earlier release does not report a closed port as
-			// such. Doubling the time covers both with a few attempts.
+			// A replica can listen before it is ready. Doubling the time covers that with a few attempts.
 			wait = min(wait, max(MaxRetry, time.Since(began)))
 		}
 		select {

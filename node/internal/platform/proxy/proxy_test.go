@@ -268,7 +268,7 @@ func TestRemovedCAEndsRetiredProxies(t *testing.T) {
 	expectCut(t, retired)
 }
 
-// A wrapped socket cannot be detached, like that of a relay or to an earlier release.
+// A wrapped socket cannot be detached, like that of a relay.
 func TestNodeCopiesCarrierThatItCannotDetach(t *testing.T) {
 	machine.SkipUnlessIntegration(t)
 	t.Parallel()

@@ -5,19 +5,19 @@ import (
 	"github.com/supnode/supnode/node/internal/peers"
 )
 
-// Releases without feature.View exchange some sections through separate calls. This file translates them.
+// Two sections also travel on their own: the services in a handover, and the token mode when the leader
+// asks the nodes whether they have learned of a change of the tokens.
 
 // TableVersion is the head of a Table.
 type TableVersion struct {
-	Gen    uint64 `cbor:"1,keyasint"`
-	Index  uint64 `cbor:"2,keyasint"`
-	Digest []byte `cbor:"3,keyasint,omitempty"`
+	Gen   uint64 `cbor:"1,keyasint"`
+	Index uint64 `cbor:"2,keyasint"`
 }
 
-// Table is the section of services in MethodServices, and in the handover of a restart in place.
+// Table is the section of services in the handover of a restart in place.
 type Table struct {
 	Version  TableVersion  `cbor:"1,keyasint"`
-	Services *fsm.Services `cbor:"2,keyasint,omitempty"` // nil if the caller's table is as good
+	Services *fsm.Services `cbor:"2,keyasint,omitempty"`
 }
 
 // Table returns the section of services.
