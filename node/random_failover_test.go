@@ -35,9 +35,9 @@ func TestSilenceFindsMutants(t *testing.T) {
 	machine.SkipUnlessRelease(t)
 	const maxSchedules = 20 // a renewal may be the last of its batch
 	for mutant, want := range map[leader.Mutant]string{
-		leader.RoundsAlwaysBatched: "a short silence cost a lease",
-		leader.WaitFromConfirmation:     "the replacement was late",
-		leader.WaitFromEarlierRenewal:   "the time for fencing was cut short",
+		leader.RoundsAlwaysBatched:    "a short silence cost a lease",
+		leader.WaitFromConfirmation:   "the replacement was late",
+		leader.WaitFromEarlierRenewal: "the time for fencing was cut short",
 	} {
 		t.Run(string(mutant), func(t *testing.T) {
 			for seed := range uint64(maxSchedules) {
