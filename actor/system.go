@@ -48,7 +48,8 @@ type Options struct {
 	// KeepAlarms is like Keep, but stores alarms. If nil, alarms are unsupported.
 	KeepAlarms func(context.Context, AlarmWrite) error
 	// Queues reports whether the cluster queues durable messages, and passes them to [System.Offer]. Until
-	// it does, or if Queues is nil, each sender delivers its own.
+	// it does, or if Queues is nil, each sender delivers its own, as checkpoints before format 6 and
+	// package actortest need.
 	Queues func(context.Context) (bool, error)
 	// Rollbacks reports whether the cluster honors Exit.RolledBack. If nil, it does.
 	Rollbacks func() bool

@@ -55,6 +55,7 @@ func (a *api) clusterRoutes() {
 
 type upgradeCluster struct {
 	param.Writing
+	// ExpandSecrets is needed by states of version 5 or earlier, and is in the HTTP reference.
 	ExpandSecrets bool `query:"expand_secrets" doc:"From version 5 or earlier, accept that references to secrets in a stored env are no longer passed literally."`
 }
 

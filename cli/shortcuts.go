@@ -120,13 +120,15 @@ func supervisorOrChild(short string, forSup, forChild *cobra.Command) *cobra.Com
 }
 
 // hiddenCommands work, but help and completion omit them. All but the last have another name.
+// docs/reference/cli.md promises them, and installed systemd units run `config share`.
 var hiddenCommands = []string{
 	"sup show", "sup start", "sup stop", "sup restart", "sup resume", "sup purge", "sup history", "sup rollback",
 	"children list", "children show", "children stop", "children restart", "children terminate", "children logs",
 	"drain", "config share",
 }
 
-// aliases are alternative names, by a command's name or by its group and name. Help omits them.
+// aliases are alternative names, by a command's name or by its group and name. Help omits them, but
+// docs/reference/cli.md promises them.
 var aliases = map[string][]string{
 	"list": {"ls"}, "ps": {"ls"}, "show": {"describe", "inspect"},
 	"terminate": {"rm", "remove", "delete"}, "rm": {"remove", "delete"}, "token rm": {"revoke"}, "alarms rm": {"cancel"},

@@ -7,6 +7,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// States of earlier versions need this file when `supnode cluster upgrade` raises them, or a log replays that.
+
 // migrate converts a state that was just upgraded from an earlier version.
 func (tx *txn) migrate(from int) {
 	if !feature.RetainedTrees.In(from) && tx.has(feature.RetainedTrees) {

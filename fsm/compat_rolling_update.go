@@ -6,7 +6,8 @@ import (
 	"github.com/supnode/supnode/internal/format/feature"
 )
 
-// Before feature.Rollouts, a rolling update has no steps or turns and follows a cursor instead.
+// Before feature.Rollouts, a rolling update has no steps or turns and follows a cursor instead. Logs and
+// states of version 2 need this file.
 
 // pairLegacyHeirs assigns the added children of an apply that has just begun to the removed ones.
 func (tx *txn) pairLegacyHeirs(sv *supervisor) {

@@ -9,6 +9,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// Logs before version 3 need this file: Apply stores these texts, so a replay must produce the same ones.
+
 // text formats a message that Apply may store in the state, such as a request's outcome. Replicas
 // must store identical bytes, so a cluster keeps the previous wording until it is upgraded.
 func (s *State) text(format string, args ...any) string {

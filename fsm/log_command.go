@@ -327,8 +327,7 @@ type Set struct {
 	RetainedBytes int64 `json:"retained_bytes" cbor:"80,keyasint,omitempty" since:"3"`
 }
 
-// SetTTL changes the lease settings without validation. Only the first release's log format needs
-// it.
+// SetTTL changes the lease settings without validation. Logs of format 1 contain it.
 type SetTTL struct {
 	HeartbeatInterval int64 `cbor:"1,keyasint"` // ns
 	LeaseTTL          int64 `cbor:"2,keyasint"` // ns

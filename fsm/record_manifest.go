@@ -191,6 +191,7 @@ func childSize(c *sup.ChildSpec) int64 {
 }
 
 // measuredFields are the fields of a child spec from format 5 on, which childSize need not list.
+// Apply derives them from the since tags, so stored logs need every such tag.
 var measuredFields = childFields(func(tag reflect.StructTag) bool {
 	since, _, _ := strings.Cut(tag.Get("since"), ",")
 	version, _ := strconv.Atoi(since)

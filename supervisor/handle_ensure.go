@@ -97,6 +97,7 @@ func (h *Handle) isNewManifest(ctx context.Context, o Options) bool {
 }
 
 // needsUpgrade reports whether a request was refused because the cluster or the node is too old for it.
+// The fallbacks of Ensure and Handle.Stop let the data of an earlier cluster version run at that version.
 func needsUpgrade(err error) bool {
 	if invalid, ok := errors.AsType[*InvalidSpecError](err); ok {
 		return slices.ContainsFunc(invalid.Errors, func(e FieldError) bool { return e.Location == "query.keep_data" })

@@ -31,7 +31,8 @@ type field struct {
 // holding record whether a type contains a versioned field or a Holder (map[reflect.Type]bool).
 var plans, late, holding sync.Map
 
-// For returns v, or a copy without the fields that are newer than version.
+// For returns v, or a copy without the fields that are newer than version. Every rolling upgrade
+// needs it, as do the entries of a cluster at an earlier version.
 func For(v any, version int) any {
 	if version >= Version || v == nil || !has(reflect.TypeOf(v), &late, isLate) {
 		return v

@@ -70,7 +70,7 @@ type Goodbye struct {
 	Within int64 `cbor:"100,keyasint,omitempty" since:"3,optional"`
 	// KillWithin is the time left, in ns, until the node kills its remaining children; 0 if unknown.
 	//
-	// Deprecated: Nodes do not set it, so that no leader answers with [ToAgent.EndWaits].
+	// Deprecated: Only nodes of format 10 set it, but an unknown field would be an error.
 	KillWithin int64 `cbor:"1220,keyasint,omitempty" since:"10,optional"`
 }
 
@@ -98,7 +98,7 @@ type ToAgent struct {
 	Offers []Offer `cbor:"740,keyasint,omitempty" since:"6"`
 	// EndWaits lists stopping commands that must end with their main process.
 	//
-	// Deprecated: Leaders do not set it, and nodes ignore it.
+	// Deprecated: Only leaders of format 10 set it, but an unknown field would be an error.
 	EndWaits []Held `cbor:"1220,keyasint,omitempty" since:"10,optional"`
 }
 

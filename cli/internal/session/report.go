@@ -144,6 +144,7 @@ func upgradeHint(err error) string {
 }
 
 // NeedsUpgrade reports whether a node rejected a route, parameter or field that this version has.
+// Every rolling upgrade needs it.
 func NeedsUpgrade(err error) bool {
 	p, _ := errors.AsType[*httpclient.Problem](err)
 	if file, ok := errors.AsType[refusedFile](err); ok {

@@ -17,7 +17,7 @@ import (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // entrySum checksums everything that Raft interprets in an entry. The sum is stored in
-// Log.Extensions, which older versions keep and replicate without reading it.
+// Log.Extensions, which is empty in the entries that old data directories still have.
 func entrySum(e *raft.Log) []byte {
 	head := make([]byte, 0, 17)
 	head = binary.BigEndian.AppendUint64(head, e.Index)

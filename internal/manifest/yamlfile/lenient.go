@@ -19,7 +19,7 @@ func decodeSurrogates(escape string) string {
 
 // normalize rewrites spellings that released versions accepted and the parser does not: {port:80},
 // [cat, -], "text"#comment, JSON surrogate pairs and %YAML 1.2. Line numbers are preserved. It also
-// estimates the number of values.
+// estimates the number of values. Users' existing manifests and config files need it.
 func normalize(src string) (normal string, values int) {
 	var out strings.Builder
 	copied := 0

@@ -28,7 +28,7 @@ func Names(servers []Server) (names []sup.NodeName) {
 
 // ServerID returns a server's Raft ID, which is also its Raft address: the node name and the UUID
 // of its data directory. A server with a wiped disk has forgotten its votes, so it must get a new
-// ID (B0). Servers of the first release use the bare name.
+// ID (B0). Data directories of format 1 keep the bare name.
 func ServerID(name sup.NodeName, disk string) raft.ServerID {
 	if disk == "" {
 		return raft.ServerID(name)

@@ -52,6 +52,7 @@ type archive struct {
 }
 
 // isLegacy reports whether the archive is from before retention and layouts were recorded.
+// Repositories still hold such backups of format 6.
 func (a archive) isLegacy() bool { return a.keep == 0 }
 
 // run is what the repository has of one run.

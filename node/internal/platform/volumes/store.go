@@ -20,7 +20,8 @@ import (
 )
 
 const (
-	// trashSuffix ends the name of a directory that is being deleted. Release 0.5 moved it to trashDir instead.
+	// trashSuffix ends the name of a directory that is being deleted. Volume roots of format 5 have
+	// such directories in trashDir instead.
 	trashSuffix, trashDir = ".trash", ".trash"
 	// parentMode lets every user pass through a directory.
 	parentMode = 0o711
