@@ -98,7 +98,7 @@ var otherExamples = map[string]map[string]string{
 		"VirtualTime":  "TestFunctionsGuideQuotesItsExample",
 	},
 	"go-api.md": {"func main()": "TestGoGuideOpensWithTheCounter", "WARN Ensure": "TestEnsureWarnsOnceOfIgnoredOptions",
-		"var slots": "the goal goroutines of the benchmark measures this bound", "fsm.Set": "TestGuideRaisesTheLeaseOfALocalNode",
+		"var slots": "the goal goroutines of the benchmark measures this bound", "SetLeaseTTL": "TestGuideRaisesTheLeaseOfALocalNode",
 		"OnCall(account": "TestGuideRetriesAfterAnUnknownOutcome", "payUntilAnswered": "TestGuideRetriesAfterAnUnknownOutcome",
 		"OnCast(gateway": "TestGuideReachesTheProcessThatHoldsASocket", "PerNode": "TestGuideReachesTheProcessThatHoldsASocket"},
 	"kubernetes.md": {

@@ -107,7 +107,8 @@ func watch(c *actor.Context, watcher *actor.Typed[*struct{}]) {
 }
 
 func dependencies() {
-	$(example 'OnTerminate')
+	$(example 'c.Cleanup')
+	use(store)
 }
 
 func replyLater(fetcher *actor.Typed[*struct{}], Fetch actor.CallMessage[string, string], download func(context.Context, string) (string, error)) {
