@@ -46,7 +46,7 @@ Durations are written as ` + "`500ms`, `3s`, `1m30s`, sizes as `512KiB`, `64MiB`
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", f.Key, f.Type, def, f.Doc)
 	}
 	b.WriteString("\nEntries of `supervisors` are ordinary [manifests](manifest.md).\n")
-	expect.File(t, filepath.Join("..", "..", "docs", "reference", "config.md"), b.String())
+	expect.File(t, filepath.Join("..", "..", "..", "docs", "reference", "config.md"), b.String())
 }
 
 // The documented defaults match those of a file that omits the fields.

@@ -197,7 +197,7 @@ func TestLostNodeIsRestartedAndCleanedUp(t *testing.T) {
 // lessonOutput returns a pattern for each line that the first lesson shows when a node is killed.
 func lessonOutput(t *testing.T) (lines []string) {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "start", "getting-started.md"))
+	text, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "start", "getting-started.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
