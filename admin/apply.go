@@ -35,7 +35,7 @@ type changeList struct {
 	Images       []sup.ResolvedImage `json:"images,omitempty" doc:"In a dry run, the digests of the images and what they declare. An archive is missing until it has been uploaded."`
 	Refused      string              `json:"refused,omitempty" doc:"In a dry run, the preflight failure that would reject the change before anything is stopped."`
 	Warnings     []string            `json:"warnings,omitempty" doc:"Manifest fields that have no effect, and drift that apply does not correct: children that are not running, and children manually added to or removed from a nested supervisor."`
-	WarningKinds []string            `json:"warning_kinds,omitempty" doc:"The kind of each warning: setting, placement, start, port_conflict, missing_bundle, data_loss, new_volume, shared_volume, drift, count or unknown. Later releases may add kinds."`
+	WarningKinds []string            `json:"warning_kinds,omitempty" doc:"The kind of each warning: setting, placement, start, port_conflict, missing_bundle, data_loss, new_volume, shared_volume, drift or count. Later releases may add kinds."`
 }
 
 func newChangeList(changes []sup.Change, warnings ...[]warning.Warning) *struct{ Body changeList } {
@@ -83,7 +83,6 @@ func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Bo
 	if err != nil {
 		return nil, err
 	}
-	in.NewVolumes = in.NewVolumes || in.AllowDataLoss // for a leader of an earlier release
 	warnings := append(warning.Of(&in.Body, &spec, time.Now()), a.spreadWarnings(ctx, spec.Name, &in.Body)...)
 	if in.DryRun {
 		q := backend.Query{

@@ -18,7 +18,7 @@ func DescribeSlowStart(s sup.Info, start sup.SlowStart) string {
 }
 
 // EndStart says how to end the start of a child in a supervisor's tree. The leader knows that for a slow
-// start, unless it runs an earlier release. Other starts get the advice that suits a service.
+// start. Other starts get the advice that suits a service.
 func EndStart(s sup.Info, child sup.Name) string {
 	for _, start := range s.SlowStarts {
 		if start.Remedy != "" && start.Supervisor.Sub(start.Child) == child {

@@ -63,7 +63,7 @@ func (c *command) printEvents(ctx context.Context, cl *httpclient.Client, since 
 		query.Set("path", path)
 	}
 	found, err := c.printPages(ctx, cl, lines, query, &since, path)
-	if query.Has("path") && session.NeedsUpgrade(err) { // then only printEvent filters
+	if query.Has("path") && session.NeedsUpgrade(err) { // a node of format 10; only printEvent filters then
 		var more bool
 		more, err = c.printPages(ctx, cl, lines, url.Values{}, &since, path)
 		found = found || more

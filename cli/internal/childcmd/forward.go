@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -28,7 +27,6 @@ import (
 	"github.com/supnode/supnode/internal/api/httpclient"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/internal/stream/mux"
-	"github.com/supnode/supnode/internal/stream/tunnel"
 	"github.com/supnode/supnode/rpc"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -193,7 +191,7 @@ func (f *forwarder) serve(stop context.Context, l *net.TCPListener) {
 	})()
 	f.entries = f.cluster.PerAddress()
 	f.carrier = mux.NewClient(ctx, func(ctx context.Context, entry *httpclient.Client) (io.ReadWriteCloser, error) {
-		return f.upgrade(ctx, entry, mux.Protocol)
+		return f.upgrade(ctx, entry)
 	})
 	defer f.carrier.Close()
 	listener := mux.Listener{
@@ -243,24 +241,16 @@ func (f *forwarder) connect(ctx context.Context) (mux.Upstream, error) {
 
 func (f *forwarder) dial(ctx context.Context, entry *httpclient.Client) (mux.Upstream, error) {
 	stream, err := f.carrier.Open(ctx, entry, nil)
-	if p, ok := errors.AsType[*httpclient.Problem](err); !ok || p.Code != "invalid_spec" && p.Code != "older_nodes" {
-		return func(ctx context.Context, conn net.Conn) { mux.Pipe(ctx, conn, stream) }, err
-	}
-	// An older node needs one tunnel per connection.
-	through, err := f.upgrade(ctx, entry, httpclient.TunnelProtocol)
-	return func(ctx context.Context, conn net.Conn) {
-		defer context.AfterFunc(ctx, func() { through.Close() })()
-		_ = tunnel.Carry(conn, through) // both peers see a failure as a reset
-	}, err
+	return func(ctx context.Context, conn net.Conn) { mux.Pipe(ctx, conn, stream) }, err
 }
 
-func (f *forwarder) upgrade(ctx context.Context, entry *httpclient.Client, protocol string) (io.ReadWriteCloser, error) {
+func (f *forwarder) upgrade(ctx context.Context, entry *httpclient.Client) (io.ReadWriteCloser, error) {
 	query := url.Values{"timeout": {(f.wait / 2).String()}}
 	if f.port != "" {
 		query.Set("port", f.port)
 	}
 	path := slices.Concat(f.path, []string{"connect"})
-	return entry.Connect(ctx, httpclient.Request{Method: http.MethodPost, Path: path, Query: query, Light: true}, protocol)
+	return entry.Connect(ctx, httpclient.Request{Method: http.MethodPost, Path: path, Query: query, Light: true}, mux.Protocol)
 }
 
 // report prints at most one error per second.

@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -71,10 +72,7 @@ func (c *command) describeWorkloads(ctx context.Context, hasLeader bool) (text s
 	var advice []string
 	failed := 0
 	for _, s := range sups {
-		h := s.Health
-		if h == nil {
-			return "unknown: the cluster runs an older version; see supnode ps", true
-		}
+		h := cmp.Or(s.Health, new(supervisor.Health))
 		if _, nested := s.Name.Parent(); nested {
 			continue
 		}

@@ -56,7 +56,7 @@ func (c *command) printClusterStatus(ctx context.Context) error {
 // printWithProblems adds the field problems to a JSON object. If they are unknown, it omits the field, because an
 // empty list would mean that all is well.
 func (c *command) printWithProblems(ctx context.Context, object []byte, s node.Status) error {
-	problems, err := c.fetchProblems(ctx, s)
+	problems, err := c.fetchProblems(ctx)
 	if err != nil {
 		fmt.Fprintln(c.Err, "warning: cannot list the problems:", err)
 		return session.WriteIndented(c.Out, object)
@@ -156,21 +156,17 @@ func (c *command) printStatus(ctx context.Context, s node.Status) error {
 const maxProblems = 20
 
 // fetchProblems returns the problems of the cluster, or those that can affect the app that was asked about.
-func (c *command) fetchProblems(ctx context.Context, s node.Status) ([]node.NodeProblem, error) {
+func (c *command) fetchProblems(ctx context.Context) ([]node.NodeProblem, error) {
 	var list struct{ Problems []node.NodeProblem }
 	if err := c.Get(ctx, &list, url.Values{"timeout": {"2s"}}, "v1", "problems"); err != nil {
 		return nil, err
 	}
-	isClocks := func(p node.NodeProblem) bool { return p.Kind == health.Clocks.Name }
-	if s.Clocks != "" && !slices.ContainsFunc(list.Problems, isClocks) { // earlier releases do not list it
-		list.Problems = append(list.Problems, node.NodeProblem(health.Clocks.Complete(health.Problem{Node: s.Node, Detail: s.Clocks})))
-	}
 	return slices.DeleteFunc(list.Problems, func(p node.NodeProblem) bool { return c.omits(p.Supervisor) }), nil
 }
 
-// describeProblems falls back to those in s if the node is too old or too busy to list them.
+// describeProblems falls back to those in s if the node is too busy to list them.
 func (c *command) describeProblems(ctx context.Context, s node.Status) string {
-	problems, err := c.fetchProblems(ctx, s)
+	problems, err := c.fetchProblems(ctx)
 	if err != nil {
 		return strings.TrimSpace(describeUnknown(err) + "\n" + strings.Join(append(s.Bundles, s.Secrets, s.Clocks), "\n"))
 	}

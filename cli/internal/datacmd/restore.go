@@ -121,8 +121,6 @@ func (c *command) runRestore(ctx context.Context, q supervisor.RestoreRequest) (
 	const remedy = "see `supnode status`, and end it with `supnode backups cancel`"
 	switch {
 	case err == nil:
-	case notCancelled != nil && session.UnlessOlder(notCancelled) == nil:
-		err = errors.New("interrupted, but the restore continues, because the cluster runs a release that cannot cancel it")
 	case notCancelled != nil:
 		err = fmt.Errorf("interrupted, but the restore was not cancelled: %w; %s", notCancelled, remedy)
 	case httpclient.MayCommit(err):
@@ -177,9 +175,6 @@ func (c *command) showRestoreProgress(ctx context.Context) {
 // checkNotReplaced fails if a restore has retired a copy, which may then hold the only record of later writes.
 func (c *command) checkNotReplaced(ctx context.Context, k supervisor.Key, id string) error {
 	status, err := session.Fetch(ctx, c.Session, (*api.Client).Backups)
-	if session.NeedsUpgrade(err) || session.FailedWith(err, supervisor.CodeOlderNodes) { // an earlier release has no backups
-		return nil
-	}
 	for _, b := range status.Backups {
 		if b.Name == k.String() && slices.Contains(b.Replaced, id) {
 			return session.Usagef("a restore has replaced copy %s, so it may hold writes that no backup has; add --yes to delete it", id)

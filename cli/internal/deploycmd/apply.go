@@ -379,10 +379,6 @@ func (f *applied) ask(ctx context.Context, cl *httpclient.Client, dryRun bool) (
 		Method: http.MethodPut, Path: []string{"v1", "supervisors", f.Supervisor}, Query: query, Body: body,
 		IfMatch: f.ifMatch, Key: reqctx.IdempotencyKey(ctx),
 	})
-	if f.pull && session.NeedsUpgrade(err) { // an earlier release resolves all tags without being asked
-		f.pull = false
-		return f.ask(ctx, cl, dryRun)
-	}
 	if err != nil {
 		if err = session.LocateErrors(err, f.manifest.locate); session.IsRefusedFile(err) {
 			return err // the error includes the file name
@@ -411,7 +407,7 @@ func (f *applied) isAboutLaterStop(w warning.Warning) bool {
 
 // awaitsUpload reports whether a warning is about a bundle that is uploaded after the dry run.
 func (f *applied) awaitsUpload(w warning.Warning) bool {
-	return (w.Kind == warning.MissingBundle || w.Kind == warning.Unknown) &&
+	return w.Kind == warning.MissingBundle &&
 		slices.ContainsFunc(f.sources, func(s *bundle.Source) bool { return strings.Contains(w.Message, string(s.Digest)) })
 }
 

@@ -36,7 +36,7 @@ func (c *command) restartAll() *cobra.Command {
 			o := supervisor.RestartOptions{MinHealthyTime: supervisor.Of(max(watch, 0)), Force: force}
 			err := rollout.Restart(cmd.Context(), c.Session, args[0], o)
 			switch k, nested := supervisor.Name(args[0]).Parent(); {
-			case !force && session.FailedWith(err, supervisor.CodeOlderNodes, "not_found"):
+			case !force && session.FailedWith(err, supervisor.CodeOlderNodes):
 				return rollout.RestartFromClient(cmd.Context(), c.Session, args[0], watch)
 			case nested && session.FailedWith(err, supervisor.CodeSupervisorNotFound):
 				o.Set = k.Child

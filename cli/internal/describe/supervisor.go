@@ -18,7 +18,7 @@ func Status(s supervisor.Info) string {
 	return fmt.Sprintf("%s (%s)", s.Status, s.Reason)
 }
 
-// ReadyCount formats ready/desired. h is nil if the leader runs an older version.
+// ReadyCount formats ready/desired. h may be nil.
 func ReadyCount(h *supervisor.Health) string {
 	if h == nil || h.Desired == 0 && h.Status != supervisor.HealthHealthy {
 		return ""

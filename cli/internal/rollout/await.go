@@ -72,18 +72,6 @@ func ReadWait(ctx context.Context, sess *session.Session, sup, key string) (w su
 	return w, err
 }
 
-// plainWait lists what a supervisor is doing, for a leader that cannot say what a request waits for.
-func plainWait(s supervisor.Info) supervisor.Wait {
-	var parts []string
-	for _, child := range s.Stopping {
-		parts = append(parts, string(child)+" is stopping")
-	}
-	for _, child := range s.Starting {
-		parts = append(parts, string(child)+" is starting")
-	}
-	return supervisor.Wait{Queued: s.Queued > 0, Reason: strings.Join(parts, ", ")}
-}
-
 // waiting says what a request waits for.
 func waiting(s supervisor.Info, w supervisor.Wait) string {
 	switch {
@@ -144,11 +132,10 @@ type follower struct {
 	delay    time.Duration // before the first poll
 	key      string        // the idempotency key that the request must have
 	progress func(supervisor.Info, supervisor.Wait) string
-	guess    func(supervisor.Info) supervisor.Wait // for a leader that cannot say what the request waits for
 }
 
 func newFollower(sess *session.Session, sup string, progress func(supervisor.Info, supervisor.Wait) string) follower {
-	return follower{sess: sess, sup: sup, delay: quietTime, key: rand.Text(), progress: progress, guess: plainWait}
+	return follower{sess: sess, sup: sup, delay: quietTime, key: rand.Text(), progress: progress}
 }
 
 // send sends a request and follows it.
@@ -165,10 +152,7 @@ func (f follower) read(ctx context.Context) (s supervisor.Info, w supervisor.Wai
 		return s, w, err
 	}
 	w, err = ReadWait(ctx, f.sess, f.sup, f.key)
-	if err != nil {
-		return s, f.guess(s), session.UnlessOlder(err)
-	}
-	return s, w, nil
+	return s, w, err
 }
 
 // start polls until stop is called.

@@ -55,7 +55,7 @@ func TestWaitingGivesOnlyTheAdviceOfTheLeader(t *testing.T) {
 		{Queued: true}: "waiting: shop is busy with an earlier request",
 		own:            "waiting: shop/web is starting",
 		queued:         "waiting: shop/web is starting for an earlier request; to interrupt it and go ahead, run it",
-		plainWait(s):   "waiting: shop/db is starting, shop/web is starting for an earlier request",
+		{Queued: true, Reason: "shop/db is starting, shop/web is starting"}: "waiting: shop/db is starting, shop/web is starting for an earlier request",
 	} {
 		if got := waiting(s, w); got != want {
 			t.Errorf("got %q, want %q", got, want)

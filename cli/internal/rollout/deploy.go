@@ -59,7 +59,6 @@ func (d *Deploy) Await(ctx context.Context, sess *session.Session, send func(con
 		return rolloutProgress(s, w)
 	})
 	f.delay = progressInterval // a queued request says so at once
-	f.guess = d.guessWait
 	d.starts = startWatch{}
 	err := f.await(ctx, d.overdue, func(ctx context.Context) error { return send(api.WithIdempotencyKey(ctx, f.key)) })
 	return session.MarkPending(f.sup, err)
@@ -73,27 +72,6 @@ func (d *Deploy) Send(ctx context.Context, sess *session.Session, r httpclient.R
 		return err
 	})
 	return ans, err
-}
-
-// guessWait is like plainWait, but allows for a queue that holds only later requests.
-func (d *Deploy) guessWait(s supervisor.Info) supervisor.Wait {
-	w := plainWait(s)
-	awaitsOther := slices.ContainsFunc(s.SlowStarts, func(start supervisor.SlowStart) bool {
-		return start.Overdue && !d.mayChange(start.Supervisor.Sub(start.Child))
-	})
-	wasNext := d.hasPlan && d.before.Queued == 0
-	if wasNext && d.mayHaveBegun(s) && !awaitsOther {
-		w.Queued = false
-	}
-	return w
-}
-
-// mayHaveBegun reports whether s shows a start or a rollout that was not in progress before the request.
-func (d *Deploy) mayHaveBegun(s supervisor.Info) bool {
-	if s.Status == supervisor.StatusStarting {
-		return d.before.Status != s.Status || d.before.CreatedIndex != s.CreatedIndex
-	}
-	return isRolling(s) && (!isRolling(d.before) || s.Rollout.ID != d.before.Rollout.ID)
 }
 
 // isOvertaken reports whether s, read after the answer to the request, shows the rollout of a later request.

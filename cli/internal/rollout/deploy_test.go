@@ -48,30 +48,6 @@ func TestOverdueStartFailsOnlyItsOwnRequest(t *testing.T) {
 	}
 }
 
-func TestQueueOfAnOlderLeaderMayHoldOnlyLaterRequests(t *testing.T) {
-	rolling := slowRollout(3 * time.Minute)
-	rolling.Queued = 1
-	starting := rolling
-	starting.Status, starting.Rollout = supervisor.StatusStarting, nil
-	for name, c := range map[string]struct {
-		before, now supervisor.Info
-		changed     supervisor.ChildID
-		queued      bool
-	}{
-		"its own rollout":      {supervisor.Info{}, rolling, "web", false},
-		"its own first start":  {supervisor.Info{}, starting, "web", false},
-		"an earlier rollout":   {rolling, rolling, "web", true},
-		"an earlier request":   {supervisor.Info{Queued: 1}, rolling, "web", true},
-		"an earlier start":     {starting, starting, "web", true},
-		"a concurrent rollout": {supervisor.Info{}, rolling, "worker", true},
-	} {
-		d := &Deploy{Supervisor: "shop", hasPlan: true, plan: restarts(c.changed), before: c.before}
-		if got := d.guessWait(c.now).Queued; got != c.queued {
-			t.Errorf("%s: queued is %t", name, got)
-		}
-	}
-}
-
 func TestChildrenOfACancelledRolloutAreJudged(t *testing.T) {
 	d := &Deploy{Supervisor: "shop", Changes: restarts("changed"), plan: restarts("sub/reverted")}
 	d.before.Rollout = &supervisor.RolloutInfo{Kind: supervisor.RolloutApply, Status: supervisor.RolloutRunning, Current: []supervisor.ChildID{"stopping"}}

@@ -68,7 +68,7 @@ func readOutput(ctx context.Context, sess *session.Session, k supervisor.Key, no
 		query.Set("node", string(node))
 	}
 	var run struct{ Output string }
-	// If the node is older or down, the exit's own output has to do.
+	// If the node is down, the exit's own output has to do.
 	_ = sess.Get(ctx, &run, query, "v1", "supervisors", string(k.Supervisor), "children", string(k.Child), "failed-output")
 	return run.Output
 }

@@ -54,10 +54,9 @@ func (c *command) planStreams(ctx context.Context, f *childFlags) (jobStreams, e
 	return s, nil
 }
 
-// clusterVersion returns 0 for a cluster that is too old to report its version.
 func (c *command) clusterVersion(ctx context.Context) (int, error) {
 	var cluster struct{ Version int }
-	if err := c.Get(ctx, &cluster, nil, "v1", "cluster"); err != nil && !session.NeedsUpgrade(err) {
+	if err := c.Get(ctx, &cluster, nil, "v1", "cluster"); err != nil {
 		return 0, err
 	}
 	return cluster.Version, nil

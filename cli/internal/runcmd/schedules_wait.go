@@ -104,8 +104,7 @@ func describeRun(k supervisor.Key, r supervisor.Run) string {
 		r.ID, k, r.Status) + describe.When(cause != "" && r.Status != supervisor.RunSucceeded, " ("+cause+")"))
 }
 
-// explainRun precedes logs --run. It says why a run has no attempts, and keeps an older node, which
-// ignores the selection, from printing other runs.
+// explainRun precedes logs --run. It says why a run has no attempts.
 func (c *command) explainRun(ctx context.Context, k supervisor.Key, id uint64) error {
 	s, err := session.Fetch(ctx, c.Session, session.With((*api.Client).Schedule, k))
 	if err != nil {

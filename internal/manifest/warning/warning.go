@@ -18,7 +18,6 @@ const (
 	SharedVolume  Kind = "shared_volume"  // a child would start on a volume that a one-off command is using
 	Drift         Kind = "drift"          // the supervisor would still differ from its manifest
 	Count         Kind = "count"          // a rollback would change the count of a replica set
-	Unknown       Kind = "unknown"        // the leader runs an earlier release, which reports no kinds
 )
 
 // Warning is one finding.
@@ -36,7 +35,7 @@ func List(kind Kind, messages ...string) (warnings []Warning) {
 }
 
 // Split returns the messages and the kinds of warnings. They are transmitted as two lists, because
-// earlier releases expect a list of messages.
+// the HTTP API documents a list of messages.
 func Split(warnings []Warning) (messages, kinds []string) {
 	for _, w := range warnings {
 		messages, kinds = append(messages, w.Message), append(kinds, string(w.Kind))
@@ -44,9 +43,9 @@ func Split(warnings []Warning) (messages, kinds []string) {
 	return messages, kinds
 }
 
-// Join is the inverse of Split. kinds is empty if an earlier release sent the messages.
+// Join is the inverse of Split.
 func Join(messages, kinds []string) []Warning {
-	warnings := List(Unknown, messages...)
+	warnings := List("", messages...)
 	for i := range min(len(warnings), len(kinds)) {
 		warnings[i].Kind = Kind(kinds[i])
 	}

@@ -78,6 +78,9 @@ func (c *Client) Call(ctx context.Context, s Server, method string, req, resp an
 			c.Book.MarkReachable(s.Name, addr)
 			return nil
 		}
+		if refused, ok := errors.AsType[*rpc.RefusedError](err); ok && refused.TooOld {
+			break // a dead address must not hide that the server is running
+		}
 	}
 	if !errors.Is(err, context.Canceled) {
 		c.Book.MarkFailed(s.Name)

@@ -13,13 +13,11 @@ func TestPeerMayHavePreviousClusterLog(t *testing.T) {
 		who  WhoReply
 		want bool
 	}{
-		{"a server of the cluster", WhoReply{Reads: 2, Cluster: "a", Log: 9}, true},
-		{"a leaderless server that stopped before recording its cluster", WhoReply{Reads: 2, Log: 9}, true},
-		{"a first-release server, which reports neither", WhoReply{}, true},
-		{"a new disk", WhoReply{Reads: 2, New: true}, false},
-		{"a new disk during bootstrap", WhoReply{Reads: 2, New: true, Log: 1}, false},
-		{"a new disk of the first release", WhoReply{New: true}, false},
-		{"a new disk on a node that is now an agent", WhoReply{Reads: 2}, false},
+		{"a server of the cluster", WhoReply{Cluster: "a", Log: 9}, true},
+		{"a leaderless server that stopped before recording its cluster", WhoReply{Log: 9}, true},
+		{"a new disk", WhoReply{New: true}, false},
+		{"a new disk during bootstrap", WhoReply{New: true, Log: 1}, false},
+		{"a new disk on a node that is now an agent", WhoReply{}, false},
 	} {
 		if got := c.who.HasState(); got != c.want {
 			t.Errorf("%s: %t", c.name, got)

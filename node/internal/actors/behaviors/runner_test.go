@@ -118,7 +118,7 @@ func TestRule_S5_PanicIsErrorWithItsStack(t *testing.T) {
 		if err := crash.Cast(t.Context(), r.ref(), "out of cheese"); err != nil {
 			t.Fatal(err)
 		}
-		r.ended(one, sup.ExitError, false, "panic at counter.crash: out of cheese\ngithub.com/supnode/supnode/node/internal/agent/behaviors_test.")
+		r.ended(one, sup.ExitError, false, "panic at counter.crash: out of cheese\ngithub.com/supnode/supnode/node/internal/actors/behaviors_test.")
 	})
 }
 

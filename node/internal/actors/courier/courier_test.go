@@ -40,7 +40,6 @@ type slowValue int
 var decodeGate chan struct{}
 
 func (k *slowValue) UnmarshalJSON(b []byte) (err error) {
-	<-decodeGate // tells the test that the decoding has begun
 	<-decodeGate
 	*(*int)(k), err = strconv.Atoi(string(b))
 	return err
@@ -346,7 +345,7 @@ func TestRule_S42_OrderOutlivesBrokenStream(t *testing.T) {
 		return all
 	}
 	send(actor.Incoming{Type: "clerk.knot", Value: []byte("1")}, actor.Incoming{Type: "clerk.note", Value: []byte("2")})
-	decodeGate <- struct{}{} // the first stream is being served, and its first message waits for free
+	await.True(t, "the first stream is served", func() bool { return b.courier.Stats().Received == 1 })
 	send(actor.Incoming{Type: "clerk.note", Value: []byte("3")})
 	for range 100 {
 		time.Sleep(time.Millisecond) // poll interval

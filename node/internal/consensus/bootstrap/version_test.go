@@ -19,8 +19,7 @@ func TestSilentFounderIsNotTakenForAnOldOne(t *testing.T) {
 		want   int
 	}{
 		"all current":          {current, current, format.Version},
-		"one older":            {current, reads(4), 4},
-		"the first release":    {current, reads(0), 1},
+		"one older":            {current, reads(format.Oldest), format.Oldest},
 		"silent":               {current, silent, 0},
 		"silent, but reported": {answer{Reply: Reply{Version: format.Version}}, silent, format.Version},
 	} {

@@ -143,8 +143,8 @@ func TestOldServerIsNotTakenForLost(t *testing.T) {
 	defer port.Close()
 	lost := []peers.Server{{Name: "old", Addr: l.Addr().String()}, {Name: "dead", Addr: machine.Addr()}}
 	client := peers.NewClient("n1", port, peers.NewBook(lost, nil), fsm.Lease{TTL: int64(3 * time.Second)})
-	log := hclog.NewNullLogger()
-	tracker := New(&fakeAgent{}, nil, client, lifetime.New("n1", log), log)
+	client.Book.AddHint("old", machine.Addr())
+	tracker := &Tracker{peers: client}
 	if alive := tracker.probeLost(t.Context(), lost); alive != "old" {
 		t.Errorf("probeLost() = %q, want %q", alive, "old")
 	}

@@ -3,6 +3,7 @@ package view
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -115,6 +116,12 @@ func TestTokensAfterARestart(t *testing.T) {
 	damaged := func(name string) func(string) error {
 		return func(dir string) error { return os.WriteFile(filepath.Join(dir, name), []byte("{"), 0o600) }
 	}
+	ofFormat6 := func(index uint64) func(string) error {
+		return func(dir string) error {
+			text, err := json.Marshal(tokenFile{Cluster: "c", List: &viewAt(index).Tokens.Content})
+			return errors.Join(err, os.WriteFile(filepath.Join(dir, TokenFile), text, 0o600))
+		}
+	}
 	firstStart := func(dir string) error {
 		open(t, dir, "")
 		return nil
@@ -133,10 +140,10 @@ func TestTokensAfterARestart(t *testing.T) {
 		"damaged view":                {steps{saved(5), damaged(File)}, "c", unknown},
 		"deleted view":                {steps{saved(9), deleted}, "c", unknown},
 		"upgrade with file tokens":    {nil, "c", files},
-		"upgrade with stored tokens":  {steps{viewAt(5).writeTokenFile}, "c", 5},
+		"upgrade with stored tokens":  {steps{ofFormat6(5)}, "c", 5},
 		"upgrade with a damaged copy": {steps{damaged(TokenFile)}, "c", unknown},
-		"change during a downgrade":   {steps{saved(5), viewAt(6).writeTokenFile}, "c", 6},
-		"older copy":                  {steps{saved(5), viewAt(4).writeTokenFile}, "c", 5},
+		"change during a downgrade":   {steps{saved(5), ofFormat6(6)}, "c", 6},
+		"older copy":                  {steps{saved(5), ofFormat6(4)}, "c", 5},
 	} {
 		dir := t.TempDir()
 		for _, step := range c.steps {
