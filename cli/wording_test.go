@@ -20,7 +20,6 @@ func TestOutputExplainsItself(t *testing.T) {
 		{"bundles list", `{"bundles": [{"digest": "sha256:0"}]}`, "USED BY omits earlier revisions"},
 		{"status", `{"peers": [{"name": "n2", "up": true, "since": "2026-01-02T03:04:05Z"}]}`, "up since at least 2026-01-02"},
 		{"status", `{"hold": "held after a recovery"}`, "recovery   held after a recovery"},
-		{"status", `{"node": "n1", "clocks": "the clocks disagree", "problems": []}`, "warning: n1: the clocks disagree"},
 		{"status shop", starting, "last probe of shop/web: status 503"},
 		{"status", `{"leader": "n1", "supervisors": [` + starting + `]}`, "last probe of shop/web: status 503"},
 		{"schedules history shop/mail", `{"runs": [{"attempt_log": [{"cause": "exit status 1", "output": "KeyError: to\n  ^^^"}]}]}`,

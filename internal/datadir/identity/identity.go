@@ -48,9 +48,8 @@ type Identity struct {
 	db   *bbolt.DB
 	file *os.File // of db
 
-	instance     uint64
-	sameInstance bool
-	isCopy       bool
+	instance uint64
+	isCopy   bool
 
 	mu  sync.Mutex // guards rec
 	rec record

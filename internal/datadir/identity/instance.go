@@ -18,25 +18,20 @@ const instanceKey, copyKey = "instance", "copy"
 // its disk is identical, and so does the same machine after a reboot (P5).
 func (i *Identity) Instance() uint64 { return i.instance }
 
-// SameInstance reports whether the directory was last opened by this instance.
-//
-// Deprecated: A node checks for a copy of itself at every start.
-func (i *Identity) SameInstance() bool { return i.sameInstance }
-
 // identifyInstance computes the instance. Releases must agree on the result, because a session
 // outlives a restart in place. Without a boot ID, only a lock that was inherited in such a restart
 // proves that the instance is the same, and any other start is a new instance.
 func (i *Identity) identifyInstance(inheritedLock bool) {
 	boot := bootID()
 	if saved, err := strconv.ParseUint(i.setting(instanceKey), 10, 64); err == nil && boot == "" && inheritedLock {
-		i.instance, i.sameInstance = saved, true
+		i.instance = saved
 		return
 	}
 	sum := fnv.New64a()
 	fmt.Fprint(sum, cmp.Or(boot, uuid.NewString()), " ", i.rec.location.device, " ", i.rec.location.inode)
 	i.instance = max(sum.Sum64(), 1)
 	text := strconv.FormatUint(i.instance, 10)
-	if i.sameInstance = i.setting(instanceKey) == text; !i.sameInstance {
+	if i.setting(instanceKey) != text {
 		_ = i.saveSetting(instanceKey, text) // if this fails, the next start counts as another instance
 	}
 }

@@ -10,7 +10,7 @@ import (
 func TestP5InstanceChangesWithBootAndFile(t *testing.T) {
 	defer func(was string) { bootIDFile = was }(bootIDFile)
 	bootIDFile = filepath.Join(t.TempDir(), "boot_id")
-	start := func(dir, boot string) (instance uint64, same bool) {
+	start := func(dir, boot string) uint64 {
 		t.Helper()
 		if err := os.WriteFile(bootIDFile, []byte(boot), 0o600); err != nil {
 			t.Fatal(err)
@@ -20,20 +20,23 @@ func TestP5InstanceChangesWithBootAndFile(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer id.Close()
-		return id.Instance(), id.SameInstance()
+		return id.Instance()
 	}
 	dir := filepath.Join(t.TempDir(), "data")
-	first, _ := start(dir, "a")
-	if again, same := start(dir, "a"); again != first || !same {
+	first := start(dir, "a")
+	if start(dir, "a") != first {
 		t.Error("a restart changed the instance")
 	}
-	if other, _ := start(dir+"2", "a"); other == first {
+	if start(dir+"2", "a") == first {
 		t.Error("two directories have one instance")
 	}
+	previous := first
 	for _, boot := range []string{"b", "", ""} {
-		if _, same := start(dir, boot); same {
+		instance := start(dir, boot)
+		if instance == previous {
 			t.Errorf("boot ID %q kept the instance", boot)
 		}
+		previous = instance
 	}
 }
 
