@@ -7,11 +7,11 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/supnode/supnode/internal/textutil/pemfile"
 	"github.com/supnode/supnode/node/internal/guardian"
 	"github.com/supnode/supnode/node/internal/platform/certs"
 	"github.com/supnode/supnode/node/internal/platform/ports"
@@ -129,7 +129,7 @@ func (c ACMEConfig) roots() (*x509.CertPool, error) {
 		return nil, nil
 	}
 	roots := x509.NewCertPool()
-	text, err := os.ReadFile(c.CA)
+	text, err := pemfile.Read(c.CA)
 	if err == nil && !roots.AppendCertsFromPEM(text) {
 		err = fmt.Errorf("%s holds no PEM certificate", c.CA)
 	}

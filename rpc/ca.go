@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/internal/host/durable"
+	"github.com/supnode/supnode/internal/textutil/pemfile"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -71,7 +72,7 @@ func NewCA(dir string, valid time.Duration) (*CA, error) {
 // LoadCA reads a CA created by NewCA.
 func LoadCA(dir string) (*CA, error) {
 	certPath, keyPath := filepath.Join(dir, CAFile), filepath.Join(dir, CAKeyFile)
-	certPEM, err := os.ReadFile(certPath)
+	certPEM, err := pemfile.Read(certPath)
 	if err != nil {
 		return nil, fmt.Errorf("no CA in %s: %w", dir, err)
 	}
@@ -79,7 +80,7 @@ func LoadCA(dir string) (*CA, error) {
 	if err != nil {
 		return nil, err
 	}
-	keyPEM, err := os.ReadFile(keyPath)
+	keyPEM, err := pemfile.Read(keyPath)
 	if err != nil {
 		return nil, fmt.Errorf("the CA's key is needed to issue certificates: %w", err)
 	}
@@ -152,7 +153,7 @@ func (ca *CA) Renew(name sup.NodeName) (path string, until time.Time, err error)
 	if err != nil {
 		return path, until, fmt.Errorf("renew %s: %w", name, err)
 	}
-	b, err := os.ReadFile(path)
+	b, err := pemfile.Read(path)
 	if err != nil {
 		return path, until, fmt.Errorf("renew %s: %w", name, err)
 	}

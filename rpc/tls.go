@@ -7,12 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/supnode/supnode/internal/host/reload"
+	"github.com/supnode/supnode/internal/textutil/pemfile"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -145,7 +145,7 @@ func readTLS(field, path string) ([]byte, error) {
 	if path == "" {
 		return nil, fmt.Errorf("%s is not set: mutual TLS needs ca, cert and key; %s", field, makeFiles)
 	}
-	b, err := os.ReadFile(path)
+	b, err := pemfile.Read(path)
 	if err != nil {
 		return nil, fmt.Errorf("%s cannot be read: %w; correct the path, or make it readable; %s", field, err, makeFiles)
 	}

@@ -2,7 +2,6 @@ package config
 
 import (
 	"cmp"
-	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -18,6 +17,7 @@ import (
 	"github.com/supnode/supnode/internal/host/fileperm"
 	"github.com/supnode/supnode/internal/manifest/yamlfile"
 	"github.com/supnode/supnode/internal/textutil"
+	"github.com/supnode/supnode/internal/textutil/pemfile"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -151,7 +151,7 @@ func (l *loader) rpcTLS(in *rpcTLSPart, files *node.TLSFiles) {
 			return
 		}
 	}
-	switch pem, err := os.ReadFile(files.CA); {
+	switch pem, err := pemfile.Read(files.CA); {
 	case err != nil:
 		l.errorf("rpc.tls.ca", "rpc.tls.ca cannot be read: %s", err)
 	case !x509.NewCertPool().AppendCertsFromPEM(pem):
@@ -171,7 +171,7 @@ func (l *loader) keyPair(block, cert, key string) {
 	if l.within(block+".cert") || l.within(block+".key") {
 		return
 	}
-	if _, err := tls.LoadX509KeyPair(cert, key); err != nil {
+	if _, err := pemfile.LoadKeyPair(cert, key); err != nil {
 		l.errorf(block, "%s: cert and key do not match: %s", block, strings.TrimPrefix(err.Error(), "tls: "))
 	}
 }

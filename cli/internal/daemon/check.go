@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
 	"net"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"github.com/supnode/supnode/internal/api/httpserver"
 	"github.com/supnode/supnode/internal/host/loopback"
 	"github.com/supnode/supnode/internal/host/reload"
+	"github.com/supnode/supnode/internal/textutil/pemfile"
 	"github.com/supnode/supnode/rpc"
 )
 
@@ -42,7 +42,7 @@ func adminCertificateWarnings(cfg *config.Config) []string {
 	if cfg.Admin.TLS == nil {
 		return nil
 	}
-	pair, err := tls.LoadX509KeyPair(cfg.Admin.TLS.Cert, cfg.Admin.TLS.Key)
+	pair, err := pemfile.LoadKeyPair(cfg.Admin.TLS.Cert, cfg.Admin.TLS.Key)
 	name := string(cfg.Node.Name)
 	if err != nil || len(pair.Leaf.IPAddresses) > 0 || slices.ContainsFunc(pair.Leaf.DNSNames, func(n string) bool { return n != name }) {
 		return nil

@@ -14,6 +14,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/internal/api/httpclient"
 	"github.com/supnode/supnode/internal/manifest/yamlfile"
+	"github.com/supnode/supnode/internal/textutil/pemfile"
 )
 
 // useIfFirst makes a new context current, unless commands without flags already mean another
@@ -182,7 +183,7 @@ func readCertificates(name string) (string, error) {
 		return "", fmt.Errorf("read the CA certificate: %w", err)
 	}
 	var certs []byte
-	for block, rest := pem.Decode(rest); block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode(pemfile.Normalize(rest)); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type == "CERTIFICATE" {
 			certs = append(certs, pem.EncodeToMemory(block)...)
 		}

@@ -3,7 +3,6 @@ package provision
 import (
 	"bytes"
 	"cmp"
-	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/supnode/supnode/cli/internal/provision/certfile"
 	"github.com/supnode/supnode/internal/host/durable"
+	"github.com/supnode/supnode/internal/textutil/pemfile"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -79,7 +79,7 @@ func (p *Plan) writeRenewal(name sup.NodeName, r Renewal) error {
 
 // extend signs a node's certificate again, or the CA's own if old is nil. Only its end and its serial number change.
 func (p *Plan) extend(old *x509.Certificate, until time.Time) (*x509.Certificate, error) {
-	ca, err := tls.LoadX509KeyPair(p.path(rpc.CAFile), p.path(rpc.CAKeyFile))
+	ca, err := pemfile.LoadKeyPair(p.path(rpc.CAFile), p.path(rpc.CAKeyFile))
 	if err != nil {
 		return nil, err
 	}
@@ -91,11 +91,11 @@ func (p *Plan) extend(old *x509.Certificate, until time.Time) (*x509.Certificate
 // moveBeginning makes the certificate in a node's directory begin no later than a given time.
 func (p *Plan) moveBeginning(name sup.NodeName, latest time.Time) error {
 	path := p.path(string(name), certificateFile(name))
-	issued, err := tls.LoadX509KeyPair(path, p.path(string(name), keyFile(name)))
+	issued, err := pemfile.LoadKeyPair(path, p.path(string(name), keyFile(name)))
 	if err != nil || !issued.Leaf.NotBefore.After(latest) {
 		return err
 	}
-	ca, err := tls.LoadX509KeyPair(p.path(rpc.CAFile), p.path(rpc.CAKeyFile))
+	ca, err := pemfile.LoadKeyPair(p.path(rpc.CAFile), p.path(rpc.CAKeyFile))
 	if err != nil {
 		return err
 	}

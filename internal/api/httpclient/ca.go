@@ -5,13 +5,14 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net/http"
-	"os"
+
+	"github.com/supnode/supnode/internal/textutil/pemfile"
 )
 
 // TrustCA verifies servers against the certificates in a PEM file instead of the system's roots.
 // Call it before the first request.
 func (c *Client) TrustCA(file string) error {
-	pem, err := os.ReadFile(file)
+	pem, err := pemfile.Read(file)
 	if err != nil {
 		return fmt.Errorf("read the CA certificate: %w", err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/supnode/supnode/internal/host/reload"
+	"github.com/supnode/supnode/internal/textutil/pemfile"
 )
 
 // keyPair is the server's reloadable certificate and key; nil means plain HTTP.
@@ -21,7 +22,7 @@ type keyPair struct {
 func openKeyPair(cert, key string, log hclog.Logger) (*keyPair, error) {
 	p := &keyPair{}
 	p.files = reload.Files{Name: "admin.tls", Paths: []string{cert, key}, Certificates: p.certificates, Log: log, Read: func() error {
-		c, err := tls.LoadX509KeyPair(cert, key)
+		c, err := pemfile.LoadKeyPair(cert, key)
 		if err != nil {
 			return fmt.Errorf("load the admin certificate: %w", err)
 		}

@@ -30,6 +30,8 @@ type Checker struct {
 		CheckPorts(context.Context, fsm.Services) *sup.Problem
 	}
 	CheckRoutePorts func(context.Context, fsm.Services) *sup.Problem
+	// CertificateHosts returns the hosts of the routes that use a secret.
+	CertificateHosts func(secret string) []string
 	// HasValidCertificate ignores the certificate in the secret named except.
 	HasValidCertificate func(host, except string) bool
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/manifest/warning"
+	"github.com/supnode/supnode/internal/textutil/pemfile"
 	"github.com/supnode/supnode/node/internal/platform/certs"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -60,6 +61,9 @@ func (r *candidate) checkRoute(k sup.Key, route *sup.Route) (field, why string) 
 		return "route.tls", err.Error()
 	}
 	cert, err := certs.Parse(value, route.AllHosts()...)
+	if err == nil && len(r.CertificateHosts(stored.Name)) == 0 { // a value that is being served stays acceptable
+		err = pemfile.Check(value)
+	}
 	if err != nil {
 		return "route.tls", fmt.Sprintf("secret %q is unusable: %s", stored.Name, err)
 	}

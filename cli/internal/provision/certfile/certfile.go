@@ -10,6 +10,8 @@ import (
 	"os"
 	"slices"
 	"time"
+
+	"github.com/supnode/supnode/internal/textutil/pemfile"
 )
 
 // Read returns the valid certificates in a PEM file, and none if it cannot be read.
@@ -20,7 +22,7 @@ func Read(path string) []*x509.Certificate {
 
 // Parse returns the valid certificates in PEM text.
 func Parse(text []byte) (all []*x509.Certificate) {
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode(pemfile.Normalize(text)); block != nil; block, rest = pem.Decode(rest) {
 		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
 			all = append(all, c)
 		}
@@ -44,8 +46,9 @@ func SignAgain(template x509.Certificate, ca tls.Certificate) (*x509.Certificate
 }
 
 // Replace returns PEM text in which next takes the place of each certificate that is outdated.
-// The rest of the text stays as it is.
+// The rest of the text is only normalized.
 func Replace(text []byte, next *x509.Certificate, outdated func(*x509.Certificate) bool) (result []byte) {
+	text = pemfile.Normalize(text)
 	for {
 		block, rest := pem.Decode(text)
 		if block == nil {

@@ -16,11 +16,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/supnode/supnode/internal/textutil/pemfile"
 	"golang.org/x/crypto/acme"
 )
 
 // Parse reads a PEM certificate chain and its key, and checks that they are valid for the hosts.
 func Parse(bundle []byte, hosts ...string) (*tls.Certificate, error) {
+	bundle = pemfile.Normalize(bundle)
 	cert, err := tls.X509KeyPair(bundle, bundle)
 	if err != nil {
 		if why := strings.TrimPrefix(err.Error(), "tls: "); strings.Contains(why, "does not match") {

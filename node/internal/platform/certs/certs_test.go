@@ -211,3 +211,33 @@ func TestNoOrderForARouteThatAFailedApplyRemoved(t *testing.T) {
 		t.Errorf("an attempt was made: %+v", m.record())
 	}
 }
+
+func TestJoinedFilesKeepTheChain(t *testing.T) {
+	pair, _ := SelfSign(host)
+	other, _ := SelfSign("intermediate.test")
+	const key = "-----BEGIN EC"
+	leaf, _, _ := strings.Cut(string(pair), key)
+	intermediate, _, _ := strings.Cut(string(other), key)
+	joined := leaf + "\ufeff" + strings.TrimSpace(intermediate) + intermediate + string(pair[len(leaf):])
+	cert, err := Parse([]byte(joined), host)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := len(cert.Certificate); got != 3 {
+		t.Errorf("the chain has %d certificates, want 3", got)
+	}
+}
+
+func TestLinkInARefusalIsKeptWhole(t *testing.T) {
+	link := "https://portal.authority.test/unpause?jwt=" + strings.Repeat("x", 900)
+	ca := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusForbidden)
+		fmt.Fprintf(w, `{"detail": "Please visit: %s"}`, link)
+	}))
+	defer ca.Close()
+	i, m := newIssuer(ca.URL, ca.Client())
+	visit(t, i, true)
+	if got := m.record().Failure(); !strings.Contains(got, link) {
+		t.Errorf("the failure is %q, want the whole link", got)
+	}
+}

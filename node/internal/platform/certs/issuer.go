@@ -34,6 +34,8 @@ const (
 	attemptTimeout                    = 2 * time.Minute
 	// maxExpiredPause bounds the pause for a host whose certificate has expired.
 	maxExpiredPause = time.Hour
+	// maxFailure bounds the text of an error. A refusal can end in a signed link that names the host twice.
+	maxFailure = 2000
 	// agreementInterval is how often the servers are asked whether they agree on a new authority.
 	agreementInterval = 5 * time.Second
 	// storeRetry is the pause after the store has failed.
@@ -275,7 +277,7 @@ func (i *Issuer) attempt(ctx context.Context, host string, r *Record) error {
 	if wait, _ := acme.RateLimit(failure); wait > time.Until(r.Next) {
 		r.Next = time.Now().Add(min(wait, 7*maxPause))
 	}
-	r.Error = fmt.Sprintf("%.500s", failure)
+	r.Error = fmt.Sprintf("%.*s", maxFailure, failure)
 	i.Log.Warn("cannot obtain a certificate", "host", host, "error", r.Error, "retry", r.Next)
 	return save()
 }

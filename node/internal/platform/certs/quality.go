@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/supnode/supnode/internal/textutil/pemfile"
 )
 
 // selfSigner is the organization in the certificates of SelfSign.
@@ -49,7 +51,7 @@ func (i *Issuer) trustOf(bundle []byte, host string) trust {
 		return trustSelfSigned
 	}
 	options := x509.VerifyOptions{Roots: i.publicRoots, Intermediates: x509.NewCertPool(), CurrentTime: time.Now().Add(clockSkew)}
-	options.Intermediates.AppendCertsFromPEM(bundle)
+	options.Intermediates.AppendCertsFromPEM(pemfile.Normalize(bundle))
 	if _, err := cert.Leaf.Verify(options); err != nil {
 		return trustPrivate
 	}
