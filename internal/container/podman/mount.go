@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -83,9 +84,15 @@ func (f *ImageFiles) Dir(ctx context.Context, name string) (string, error) {
 // AnonymousVolumes returns the image's volumes that can be mounted without hiding a mount of the container.
 // Podman orders mounts by their text, so a volume that overlaps one through a link is left out. So are
 // all if that cannot be determined; their files then stay in the container's own layer.
+//
+// A working directory that the image lacks is one of them. Docker creates it, whereas Podman refuses to start.
 func (f *ImageFiles) AnonymousVolumes(ctx context.Context, a sup.ExecArgs) []string {
+	config := f.Image.Config
+	if f.lacksWorkingDir(ctx, a) {
+		config.Volumes = append(slices.Clip(config.Volumes), path.Clean(a.Dir))
+	}
 	within := func(name, dir string) bool { return strings.HasPrefix(name+"/", dir+"/") }
-	return slices.DeleteFunc(f.Image.Config.Uncovered(a), func(volume string) bool {
+	return slices.DeleteFunc(config.Uncovered(a), func(volume string) bool {
 		return slices.ContainsFunc(a.Volumes, func(text string) bool {
 			target := sup.ParseMount(text).Target
 			v, err := f.resolve(ctx, volume)
@@ -96,6 +103,23 @@ func (f *ImageFiles) AnonymousVolumes(ctx context.Context, a sup.ExecArgs) []str
 			return err != nil || within(v, m) || within(m, v) && !within(target, volume)
 		})
 	})
+}
+
+// runtimeDir matches the directories that the runtime mounts.
+var runtimeDir = regexp.MustCompile(`^/(dev|proc|sys)(/|$)`)
+
+// lacksWorkingDir reports whether a container's dir is neither in the image nor in a mount.
+func (f *ImageFiles) lacksWorkingDir(ctx context.Context, a sup.ExecArgs) bool {
+	dir := path.Clean(a.Dir)
+	isLiteral := path.IsAbs(dir) && !strings.Contains(dir, "${")
+	if !isLiteral || runtimeDir.MatchString(dir) || slices.Contains(f.Image.Config.Volumes, dir) {
+		return false
+	}
+	if isMounted := len(sup.ImageConfig{Volumes: []string{dir}}.Uncovered(a)) == 0; isMounted {
+		return false
+	}
+	found, err := f.Dir(ctx, dir)
+	return found == "" && err == nil
 }
 
 // User returns the IDs with which a container runs, given its user and group, if any. An ID is -1 if the image

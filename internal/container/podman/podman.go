@@ -166,6 +166,7 @@ type command struct {
 	env     []string // additional variables
 	stdin   string
 	started func(pid int) // may be nil
+	limited *atomic.Bool  // if not nil, set when a registry answers 429
 }
 
 // run runs a podman command that needs no registry, and returns its output.
@@ -176,7 +177,8 @@ func run(ctx context.Context, args ...string) (string, error) {
 }
 
 func (c command) run(ctx context.Context) (string, error) {
-	var stdout, stderr bytes.Buffer
+	var stdout bytes.Buffer
+	stderr := errorOutput{limited: c.limited}
 	cmd := exec.CommandContext(ctx, "podman", append([]string{local}, c.args...)...)
 	cmd.Env, cmd.Stdin, cmd.Stderr = append(Environ(), c.env...), strings.NewReader(c.stdin), &stderr
 	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, exitTimeout

@@ -20,8 +20,9 @@ import (
 const (
 	// maxPulls bounds the pulls that run or wait, and maxActivePulls those that run.
 	maxPulls, maxActivePulls = 256, 4
-	// retryDelay is the pause before a failed background pull is repeated.
-	retryDelay = time.Minute
+	// A failed pull is repeated after retryDelay, which doubles up to maxRetryDelay. A child that cannot start
+	// without the image waits at most maxStartDelay, which still stays within Docker Hub's 100 pulls in six hours.
+	retryDelay, maxStartDelay, maxRetryDelay = time.Minute, 10 * time.Minute, time.Hour
 )
 
 // Key returns the name under which an image is stored. It omits the tag of a pinned image.
@@ -54,8 +55,28 @@ type pull struct {
 }
 
 type failure struct {
-	err error
-	at  time.Time
+	err         error
+	at          time.Time
+	delay       time.Duration // before the next attempt
+	credentials string
+}
+
+// next returns the record of a pull that has failed after f, which may be zero.
+func (f failure) next(err error, credentials string, now time.Time) failure {
+	if credentials != f.credentials {
+		f.delay = 0
+	}
+	return failure{err, now, min(max(2*f.delay, retryDelay), maxRetryDelay), credentials}
+}
+
+// defers reports whether a pull that waits at most limit is not due yet. New credentials are tried at once.
+func (f failure) defers(credentials string, limit time.Duration, now time.Time) bool {
+	return credentials == f.credentials && now.Sub(f.at) < min(f.delay, limit)
+}
+
+// isCostly reports whether a repetition would download the image in vain, or keep a registry's limit used up.
+func (f failure) isCostly() bool {
+	return errors.Is(f.err, diskspace.ErrNoSpace) || errors.Is(f.err, errRateLimited)
 }
 
 // Check returns the reason that the node cannot run an image, as far as it is known without a pull.
@@ -89,6 +110,18 @@ func (e *Engine) Pull(ctx context.Context, image sup.Image, credentials []byte) 
 	}
 }
 
+// PullForStart is Pull for the start of a child, which may be repeated without end. It does not repeat a
+// costly failure early.
+func (e *Engine) PullForStart(ctx context.Context, image sup.Image, credentials []byte) (Image, error) {
+	e.mu.Lock()
+	last := e.failures[Key(image)]
+	e.mu.Unlock()
+	if last.isCostly() && last.defers(string(credentials), maxStartDelay, time.Now()) {
+		return Image{}, last.err
+	}
+	return e.Pull(ctx, image, credentials)
+}
+
 // exists reports whether Podman has an image, if possible without waiting for its lock.
 func (e *Engine) exists(ctx context.Context, id string) bool {
 	if e.storageFound.Load() { // podman info waits for the lock of every container on the host
@@ -106,7 +139,7 @@ func (e *Engine) Prefetch(image sup.Image, credentials []byte) {
 	e.mu.Lock()
 	last, stored := e.failures[Key(image)], e.inventory.Images[Key(image)] != nil
 	e.mu.Unlock()
-	if !stored && time.Since(last.at) >= retryDelay && e.admit(image) == nil {
+	if !stored && !last.defers(string(credentials), maxRetryDelay, time.Now()) && e.admit(image) == nil {
 		e.start(pullKey{Key(image), string(credentials)}, false)
 	}
 }
@@ -166,7 +199,7 @@ func (e *Engine) finish(k pullKey, p *pull) {
 		if e.failures[key].err == nil {
 			e.config.Log.Warn("cannot pull image", "image", key, "error", p.err)
 		}
-		e.failures[key] = failure{p.err, time.Now()}
+		e.failures[key] = e.failures[key].next(p.err, k.credentials, time.Now())
 	}
 }
 

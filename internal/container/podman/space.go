@@ -44,7 +44,7 @@ func (e *Engine) pullWithinReserve(
 	if err != nil {
 		return "", err
 	}
-	pull := command{args: []string{"pull", "--quiet", transport + name}, env: append([]string{"TMPDIR=" + temp}, env...)}
+	pull := command{args: []string{"pull", "--quiet", debugFlag, transport + name}, env: append([]string{"TMPDIR=" + temp}, env...)}
 	err = diskspace.Watch(ctx, []string{dirs.images, dirs.temp}, func(ctx context.Context) (err error) {
 		id, err = e.runPull(ctx, pull, &p.joined)
 		id, _, _ = strings.Cut(id, "\n") // it is repeated for each tag of an archive

@@ -19,9 +19,14 @@ const (
 	stallPolls, restartPolls = 12, 2
 	// minProgress is more than an idle podman reads between two checks.
 	minProgress = 4 << 10
+	// pastRateLimit is more than podman reads between two checks while a registry refuses it.
+	pastRateLimit = 1 << 20
 )
 
-var errRestart = errors.New("the pull is restarted")
+var (
+	errRestart     = errors.New("the pull is restarted")
+	errRateLimited = errors.New("the registry limits requests (429 Too Many Requests); try later, or log in with pull_secret")
+)
 
 // runPull runs a podman command that downloads, and ends it if it stops reading. Podman has no such
 // timeout.
@@ -30,11 +35,12 @@ func (e *Engine) runPull(ctx context.Context, c command, joined *atomic.Bool) (o
 		attempt, cancel := context.WithCancelCause(ctx)
 		watched := make(chan struct{})
 		close(watched)
+		c.limited = new(atomic.Bool)
 		c.started = func(pid int) {
 			watched = make(chan struct{})
 			go func() {
 				defer close(watched)
-				cancel(e.awaitStall(attempt, pid, joined))
+				cancel(e.awaitStall(attempt, pid, joined, c.limited))
 			}()
 		}
 		out, err = c.run(attempt)
@@ -42,7 +48,11 @@ func (e *Engine) runPull(ctx context.Context, c command, joined *atomic.Bool) (o
 		cancel(nil)
 		<-watched
 		switch {
-		case err == nil || stalled == nil || ctx.Err() != nil:
+		case err == nil || ctx.Err() != nil:
+			return out, err
+		case stalled == nil && c.limited.Load():
+			return out, fmt.Errorf("%w: %w", errRateLimited, err)
+		case stalled == nil:
 			return out, err
 		case !errors.Is(stalled, errRestart):
 			return "", stalled
@@ -50,8 +60,8 @@ func (e *Engine) runPull(ctx context.Context, c command, joined *atomic.Bool) (o
 	}
 }
 
-// awaitStall returns when a process has stalled or ctx is done.
-func (e *Engine) awaitStall(ctx context.Context, pid int, joined *atomic.Bool) error {
+// awaitStall returns when a process has stalled or ctx is done. limited is set while it waits for a rate limit.
+func (e *Engine) awaitStall(ctx context.Context, pid int, joined, limited *atomic.Bool) error {
 	var last int64
 	for quiet := 0; quiet < stallPolls; {
 		if !poll.Sleep(ctx, e.config.StallPoll) {
@@ -62,8 +72,11 @@ func (e *Engine) awaitStall(ctx context.Context, pid int, joined *atomic.Bool) e
 		_, err := fmt.Sscanf(string(text), "rchar: %d", &read)
 		switch quiet++; {
 		case err != nil || read-last >= minProgress: // without I/O accounting, only PullTimeout applies
+			if read-last >= pastRateLimit && last > 0 {
+				limited.Store(false)
+			}
 			last, quiet = read, 0
-		case quiet >= restartPolls && joined.Swap(false):
+		case quiet >= restartPolls && !limited.Load() && joined.Swap(false):
 			return errRestart
 		default:
 			// This waits while the storage is locked, which is no fault of the registry.
@@ -71,6 +84,9 @@ func (e *Engine) awaitStall(ctx context.Context, pid int, joined *atomic.Bool) e
 				quiet = 0
 			}
 		}
+	}
+	if limited.Load() {
+		return errRateLimited
 	}
 	return fmt.Errorf("the download stalled for %s", stallPolls*e.config.StallPoll)
 }

@@ -29,7 +29,7 @@ func (p Program) acquireImage(ctx context.Context, c Config, spawn agent.Spawn) 
 			credentials = s.Value
 		}
 	}
-	image, err := c.Containers.Pull(ctx, p.Image, credentials)
+	image, err := c.Containers.PullForStart(ctx, p.Image, credentials)
 	// Podman maps the host's port to a container with firewall rules. Rules that remain from a dead
 	// container would take the new container's connections, so they are removed first.
 	if err == nil && p.ContainerPort != 0 && !p.isPrivate() {
