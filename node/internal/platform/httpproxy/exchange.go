@@ -73,6 +73,9 @@ func (x *exchange) WriteHeader(status int) {
 	if status == http.StatusContinue {
 		return // the server sends its own when the body is first read
 	}
+	if status < http.StatusOK && !x.Request.ProtoAtLeast(1, 1) {
+		return // the client would take it for the final response (RFC 9110, section 15.2)
+	}
 	if status >= http.StatusOK {
 		x.Status, x.Latency = status, time.Since(x.began)
 		// In full duplex, the server cannot reuse a connection whose request is answered before its end.

@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"net/netip"
+	"net/url"
 	"path"
 	"regexp"
 	"slices"
@@ -133,6 +134,15 @@ const maxToken = 256
 // path of a route. Servlet containers ignore what follows a semicolon.
 var parentSegment = regexp.MustCompile(`/\.\.($|[/;])`)
 
+// unescapedInPath finds the bytes that clients send as they are, although a path should have them escaped.
+var unescapedInPath = regexp.MustCompile(`[^\w.~!$&'()*+,;=:@\[\]%/-]`)
+
+// keepEscapes makes a URL keep the escapes of its client. With one unescaped byte, package url would encode
+// the decoded path again, and so turn %2F into a slash.
+func keepEscapes(u *url.URL) {
+	u.RawPath = unescapedInPath.ReplaceAllStringFunc(u.RawPath, url.PathEscape)
+}
+
 func canonicalHost(host string) string {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
@@ -151,6 +161,9 @@ func (p *Proxy) serveHTTP(w *exchange, r *http.Request) {
 	t, name := p.cluster.Table(), canonicalHost(r.Host)
 	client, trusted := t.clientOf(r)
 	w.Client = client
+	if r.URL.RawPath != "" {
+		keepEscapes(r.URL)
+	}
 	key, host := t.find(name)
 	if host == nil || r.TLS != nil && !host.TLS {
 		w.refuse(http.StatusNotFound, "no route has this host name")

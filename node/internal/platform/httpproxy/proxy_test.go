@@ -324,3 +324,41 @@ func TestWildcardAndRedirectedHosts(t *testing.T) {
 		r.expect(r.do("GET", url, ""), want)
 	}
 }
+
+// exchangeRaw sends a request as it is written, and returns the first response.
+func (r *rig) exchangeRaw(requestLine, host string) *http.Response {
+	r.t.Helper()
+	conn, in := r.dial()
+	fmt.Fprintf(conn, "%s\r\nHost: %s\r\n\r\n", requestLine, host)
+	res, err := http.ReadResponse(in, nil)
+	if err != nil {
+		r.t.Fatalf("%s: %v", requestLine, err)
+	}
+	return res
+}
+
+func TestEscapesSurviveBesideUnescapedBytes(t *testing.T) {
+	t.Parallel()
+	r := start(t, 1, func(w http.ResponseWriter, r *http.Request) { w.Header().Set("Location", r.RequestURI) })
+	for sent, want := range map[string]string{
+		"/api/idp|42/a%2Fb?q=|":  "/api/idp%7C42/a%2Fb?q=|",
+		"/api/{é}^\xff/a%2fb%3B": "/api/%7B%C3%A9%7D%5E%FF/a%2fb%3B",
+		"/api/a%2Fb;c=[d]":       "/api/a%2Fb;c=[d]",
+	} {
+		for _, host := range []string{"plain.test", "shop.test"} { // the second redirects
+			if got := r.exchangeRaw("GET "+sent+" HTTP/1.1", host).Header.Get("Location"); !strings.HasSuffix(got, want) {
+				t.Errorf("%s%s became %q, want %q", host, sent, got, want)
+			}
+		}
+	}
+}
+
+func TestEarlyHintsReachOnlyClientsThatKnowThem(t *testing.T) {
+	t.Parallel()
+	r := start(t, 1, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusEarlyHints) })
+	for version, want := range map[string]int{"HTTP/1.0": http.StatusOK, "HTTP/1.1": http.StatusEarlyHints} {
+		if got := r.exchangeRaw("GET / "+version, "plain.test").StatusCode; got != want {
+			t.Errorf("a client of %s first gets %d, want %d", version, got, want)
+		}
+	}
+}
