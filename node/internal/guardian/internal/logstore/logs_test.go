@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -80,6 +81,40 @@ func TestLogsRotateAndSurviveDiskErrors(t *testing.T) {
 }
 
 // A sub-supervisor may have an id that is the name of its sibling's log.
+func TestLogsRotateBetweenLines(t *testing.T) {
+	const maxSize = 100
+	write := func(text string) (files []string) {
+		dir := t.TempDir()
+		c := OpenWriter(NewLogs(dir, LogConfig{MaxSize: maxSize, MaxFiles: 100}, hclog.NewNullLogger()), sup.Key{Supervisor: "a", Child: "b"})
+		defer c.Release()
+		for chunk := range slices.Chunk([]byte(text), 17) { // as from a buffer that knows no lines
+			c.Write(chunk)
+			c.flush()
+		}
+		for n := 0; ; n++ {
+			content, err := os.ReadFile(rotated(c.path, n))
+			if err != nil {
+				break
+			}
+			files = slices.Insert(files, 0, string(content))
+		}
+		if got := strings.Join(files, ""); got != text || len(files) < 3 {
+			t.Errorf("the %d files hold %q, want %q in at least three", len(files), got, text)
+		}
+		return files
+	}
+	for _, file := range write(strings.Repeat(strings.Repeat("x", 42)+"\n", 20)) {
+		if !strings.HasSuffix(file, "\n") {
+			t.Errorf("a file ends within a line: %q", file)
+		}
+	}
+	for _, file := range write(strings.Repeat("x", 10*maxSize)) {
+		if len(file) > 2*maxSize {
+			t.Errorf("an endless line fills a file with %d bytes, want at most %d", len(file), 2*maxSize)
+		}
+	}
+}
+
 func TestLogPathsAreUnique(t *testing.T) {
 	l := NewLogs(t.TempDir(), LogConfig{}, hclog.NewNullLogger())
 	seen := map[string]sup.Key{}

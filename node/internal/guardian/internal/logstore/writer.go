@@ -18,6 +18,8 @@ import (
 const (
 	// maxQueued limits the chunks queued per log, and pieceSize the size of each.
 	maxQueued, pieceSize = 8, 32 << 10
+	// maxLineOverrun is how far a full file grows in order to finish its last line.
+	maxLineOverrun = 1 << 20
 	// stallFor is how long a blocked log may delay a command before output is dropped.
 	stallFor = time.Second
 	// finalOutputWait is how long after a command's exit readers wait for its queued output.
@@ -236,7 +238,13 @@ func (c *Writer) append(p piece, lost int64, why error) (written int, noticed bo
 		}
 	}
 	size, most := int64(len(p.text)), c.logs.config.MaxSize
-	if !p.retry && c.length > 0 && (c.length+size > most || c.times.size() >= max(most, MinLogSize)) {
+	isFull := !p.retry && c.length > 0 && (c.length+size > most || c.times.size() >= max(most, MinLogSize))
+	switch lineEnd := bytes.IndexByte(p.text, '\n') + 1; {
+	case !isFull:
+	case c.inLine && 0 < lineEnd && lineEnd < len(p.text):
+		return c.appendSplit(p, lineEnd, lost, why)
+	case c.inLine && c.length+size <= most+min(most, maxLineOverrun): // collectors need whole lines
+	default:
 		if err := c.rotate(); err != nil {
 			return 0, false, err
 		}
@@ -272,6 +280,16 @@ func (c *Writer) append(p piece, lost int64, why error) (written int, noticed bo
 	c.index = p.index
 	c.markBegin(p.begin)
 	return 0, noticed, nil
+}
+
+// appendSplit appends a piece in two parts, so that the log can rotate between them.
+func (c *Writer) appendSplit(p piece, at int, lost int64, why error) (written int, noticed bool, err error) {
+	written, noticed, err = c.append(piece{at: p.at, text: p.text[:at]}, lost, why)
+	if err != nil {
+		return written, noticed, err
+	}
+	more, _, err := c.append(piece{at: p.at, text: p.text[at:]}, 0, nil)
+	return written + more, noticed, err
 }
 
 // checkFile detects that the file was removed, renamed or truncated, for example by logrotate.
