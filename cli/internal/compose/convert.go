@@ -285,6 +285,10 @@ var keysOfField = map[string][]string{
 	"publish": {"ports"}, "ready": {"healthcheck"}, "after": {"depends_on"}, "schedule": {"triggers"},
 	"aliases": {"container_name", "networks"}, "count": {"scale", "deploy"}, "shutdown_timeout": {"stop_grace_period"},
 	"limits": {"deploy", "mem_limit", "cpus", "pids_limit", "ulimits"}, "files": {"volumes", "secrets", "configs"},
+	"image": {"build"}, "env": {"environment", "env_file"}, "env_secret": {"environment", "env_file"}, "bundle": {"volumes"},
+	"reserve": {"deploy", "mem_reservation"}, "update": {"deploy"}, "selector": {"deploy"}, "require": {"deploy"},
+	"per_node": {"deploy"}, "max_retries": {"restart", "deploy"}, "backoff": {"deploy"}, "init_timeout": {"healthcheck"},
+	"no_new_privileges": {"security_opt"}, "tmpfs": {"tmpfs", "volumes"}, "network": {"network_mode", "networks"},
 }
 
 // Locate returns the places in the Compose files that errors in the manifest come from.
@@ -295,15 +299,26 @@ func (r *Result) Locate(fields []sup.FieldError) (located yamlfile.Errors) {
 		if m := childField.FindStringSubmatch(e.Location); m != nil {
 			i, _ := strconv.Atoi(m[1])
 			s := r.services[min(i, len(r.services)-1)]
-			found := r.sources.find(s.path(extension, m[2])...)
-			for _, key := range append(keysOfField[m[2]], m[2]) {
-				found = append(found, r.sources.find(s.path(key)...)...)
-			}
-			at, prefix = append(found, s.place())[0], s.Name+": "+cmp.Or(m[2], "service")
+			var key string
+			at, key = s.sourceOf(m[2])
+			prefix = s.Name + ": " + key
 		}
 		located = append(located, at.Error(prefix+": "+e.Message))
 	}
 	return located.Sorted()
+}
+
+// sourceOf returns the place and the name of the key from which a field of the service's child comes.
+func (s *service) sourceOf(field string) (at entry, key string) {
+	if found := s.find(s.path(extension, field)...); len(found) > 0 {
+		return found[0], field
+	}
+	for _, key := range append(keysOfField[field], field) {
+		if found := s.find(s.path(key)...); len(found) > 0 {
+			return found[0], key
+		}
+	}
+	return s.place(), cmp.Or(field, "service")
 }
 
 func sortedKeys[M ~map[string]V, V any](m M) []string { return slices.Sorted(maps.Keys(m)) }

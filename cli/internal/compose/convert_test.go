@@ -476,3 +476,37 @@ func TestUnneededHealthcheckWithCredentialIsOmitted(t *testing.T) {
 		t.Errorf("the manifest has the password:\n%s", r.Manifest)
 	}
 }
+
+func TestIPv6AddressOfAPortNeedsNoBrackets(t *testing.T) {
+	for port, want := range map[string]string{
+		"::1:6000:6000": "[::1]:6000", "[::1]:6000:6000": "[::1]:6000", "2001:db8::1:80:8080/tcp": "[2001:db8::1]:80",
+		":::6000:6000": "[::]:6000", "127.0.0.1:6000:6000": "127.0.0.1:6000",
+	} {
+		r, err := convertText(t, fmt.Sprintf("services: {a: {image: x, ports: [%q]}}", port), Known{})
+		if err != nil {
+			t.Errorf("%s: %v", port, err)
+		} else if !strings.Contains(string(r.Manifest), `"`+want+`"`) {
+			t.Errorf("%s: the manifest is %s, want it to listen on %s", port, r.Manifest, want)
+		}
+	}
+}
+
+func TestErrorInTheManifestNamesTheKeyThatWasWritten(t *testing.T) {
+	r := must(convertText(t, `services:
+  a:
+    image: x
+    working_dir: app
+    stop_grace_period: 1s
+    mem_reservation: 1m
+    x-supnode: {count: 2}
+`, Known{}))
+	for field, want := range map[string]string{
+		"args[0].dir": "4:5: a: working_dir:", "shutdown_timeout": "5:5: a: stop_grace_period:",
+		"reserve.memory": "6:5: a: mem_reservation:", "count": "7:17: a: count:",
+	} {
+		got := r.Locate([]sup.FieldError{{Location: "children[0]." + field, Message: "wrong"}}).Error()
+		if !strings.Contains(got, want) {
+			t.Errorf("an error in %s is reported as %q, want %q", field, got, want)
+		}
+	}
+}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/consts"
 	"github.com/compose-spec/compose-go/v2/loader"
+	"github.com/compose-spec/compose-go/v2/tree"
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/sirupsen/logrus"
 
@@ -161,6 +162,8 @@ func (p *Project) load(ctx context.Context, o Options, details types.ConfigDetai
 	p.model, err = loader.LoadModelWithContext(ctx, details, func(l *loader.Options) {
 		l.SetProjectName(cmp.Or(name, loader.NormalizeProjectName(filepath.Base(details.WorkingDir))), name != "")
 		l.Interpolate.Substitute = p.uses.Substitute
+		l.Interpolate.TypeCastMapping = maps.Clone(l.Interpolate.TypeCastMapping)
+		l.Interpolate.TypeCastMapping[tree.NewPath("services", tree.PathMatchAll, "ports", tree.PathMatchList)] = bracketIPv6
 		l.ResolvePaths = false // a relative path is the client's, and an absolute one the node's
 		l.SkipResolveEnvironment, l.SkipResolveLabels = true, true
 		if l.Profiles = o.Profiles; len(o.Profiles) == 0 {
@@ -174,6 +177,11 @@ func (p *Project) load(ctx context.Context, o Options, details types.ConfigDetai
 	}
 	return err
 }
+
+// bareIPv6 matches a port whose address has no brackets, which the specification allows and compose-go does not.
+var bareIPv6 = regexp.MustCompile(`^([[:xdigit:]]*:[[:xdigit:]]*:[[:xdigit:]:.]*)(:[\d-]*:[^:]+)$`)
+
+func bracketIPv6(port string) (any, error) { return bareIPv6.ReplaceAllString(port, "[$1]$2"), nil }
 
 // declareVolumes adds the missing declarations of named volumes, which files for hosting panels omit.
 func (p *Project) declareVolumes() {
