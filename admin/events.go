@@ -32,7 +32,7 @@ func (a *api) eventRoutes() {
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: "/v1/events", OperationID: "list-events", Summary: "List or stream events", Tags: []string{"events"},
 		Description: "With `Accept: text/event-stream`, streams server-sent events starting after Last-Event-ID or " +
-			"since, with a heartbeat comment every 5 seconds. An ID that has been compacted or is beyond " +
+			"since, with a heartbeat comment every 5 seconds. With path, a heartbeat may carry the ID of a skipped event. An ID that has been compacted or is beyond " +
 			"the newest event, as one from another cluster may be, fails with `events_compacted`; continue from `bound` - 1. " +
 			"Browsers do not reconnect after an error, so they and all clients that send Last-Event-ID instead receive " +
 			"a `gap` event containing the error, followed by the oldest retained event.",

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"mime"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -156,7 +155,6 @@ func (a *api) stream(w http.ResponseWriter, r *http.Request) {
 	}
 	discreet := !a.hasRole(ctx, Operator)
 	path := r.URL.Query().Get("path")
-	unwanted := func(e sup.Event) bool { return !eventpath.Matches(e, path) }
 	beginStream(w)
 	out := eventStream{w: w, control: http.NewResponseController(w), writeTimeout: a.followers.writeTimeout}
 	if gap != nil {
@@ -169,7 +167,7 @@ func (a *api) stream(w http.ResponseWriter, r *http.Request) {
 		if n := len(ans.Events); n > 0 {
 			q.Since = ans.Events[n-1].ID
 		}
-		if err = out.write(slices.DeleteFunc(slices.Clone(ans.Events), unwanted)); err != nil {
+		if err = out.write(ans.Events, path); err != nil {
 			break
 		}
 		q.Wait = a.followers.heartbeat
@@ -260,10 +258,17 @@ func (s *eventStream) writeGap(gap *sup.Problem) error {
 	return s.flush()
 }
 
-// write sends events; with none it sends a heartbeat.
-func (s *eventStream) write(events []sup.Event) error {
+// write sends the events that concern path, or a heartbeat if there are no events. The ID of the last one is
+// always sent, so that a quiet stream does not resume at an event that has long been compacted.
+func (s *eventStream) write(events []sup.Event, path string) error {
 	s.page.Reset()
-	for _, e := range events {
+	for i, e := range events {
+		if !eventpath.Matches(e, path) {
+			if i == len(events)-1 {
+				fmt.Fprintf(&s.page, "id: %d\n: heartbeat\n\n", e.ID)
+			}
+			continue
+		}
 		e.Time = e.Time.UTC()
 		b, err := json.Marshal(e)
 		if err != nil {

@@ -132,6 +132,26 @@ func TestIdleStreamSendsHeartbeats(t *testing.T) {
 	ids(t, in, f.newest(), f.newest())
 }
 
+func TestQuietStreamLearnsWhereToResume(t *testing.T) {
+	t.Parallel()
+	f := newTestAPI(t)
+	f.emitEvent()
+	r, err := http.NewRequestWithContext(await.Context(t), http.MethodGet, "http://"+serve(t, f.handler).Addr().String()+"/v1/events?path=quiet", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Header.Set("Accept", "text/event-stream")
+	res, err := http.DefaultClient.Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer res.Body.Close()
+	got, err := bufio.NewReader(res.Body).ReadString('\n')
+	if want := fmt.Sprintf("id: %d\n", f.newest()); got != want {
+		t.Errorf("the stream begins with %q, %v, want %q", got, err, want)
+	}
+}
+
 func TestStreamOfCompactedEventsIsRejected(t *testing.T) {
 	t.Parallel()
 	f := newTestAPI(t)

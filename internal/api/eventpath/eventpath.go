@@ -13,7 +13,7 @@ import (
 func Matches(e sup.Event, path string) bool {
 	concerned := func(k sup.Key) bool {
 		name := k.String() + "/"
-		isReplica := strings.Contains(path, "/") && strings.HasPrefix(name, path+".")
+		isReplica := strings.Contains(path, "/") && (strings.HasPrefix(name, path+".") || strings.HasPrefix(name, path+"@"))
 		return isReplica || strings.HasPrefix(name, path+"/")
 	}
 	return path == "" || concerned(sup.Key{Supervisor: e.Supervisor, Child: e.Child}) || slices.ContainsFunc(e.AffectedChildren, concerned)
