@@ -58,7 +58,7 @@ func (to route) validate(body []byte) *sup.Problem {
 	complete := len(wrong) < maxFieldErrors
 	wrong = withoutMisspelled(withHints(v, root, wrong), root)
 	if complete {
-		wrong = append(wrong, rest(v, root, wrong)...)
+		wrong = append(wrong, rest(v, root, wholeValues(wrong))...)
 	}
 	return invalid(wrong...)
 }
@@ -138,9 +138,7 @@ func (to route) wrong(body any) []error {
 				panic(r)
 			}
 		}()
-		at := huma.NewPathBuffer(nil, 0)
-		at.Push("body")
-		huma.Validate(limitedRegistry{to.schemas, found}, to.schema, at, huma.ModeWriteToServer, body, found)
+		validateAlternatives(limitedRegistry{to.schemas, found}, to.schema, "body", body, found)
 	}()
 	errs := found.Errors[:min(len(found.Errors), maxFieldErrors)]
 	for _, err := range errs {

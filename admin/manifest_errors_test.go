@@ -313,3 +313,31 @@ func TestOnlyDependentErrorsAreDropped(t *testing.T) {
 		}
 	}
 }
+
+func TestMistakeInEachAlternativeIsNamed(t *testing.T) {
+	t.Parallel()
+	f := newTestAPI(t)
+	for _, c := range []struct{ ofApp, ofChild, want string }{
+		{"backups: {data: postgresql},", "", "backups.data: expected value to be one of"},
+		{"backups: {data: {method: postgresql}},", "", "backups.data.method: expected value to be one of"},
+		{"backups: {data: {method: pause, every: daily}},", "", "backups.data.every: "},
+		{"backups: {data: {method: pause, evry: 1h}},", "", `backups.data.evry: unknown field "evry"`},
+		{"backups: {data: 7},", "", "backups.data: use a method"},
+		{"selector: sprad,", "", "did you mean spread?"},
+		{"selector: {node: n1, fallback: sprad},", "", "selector.fallback: expected value to be one of"},
+		{"selector: {custom: 7},", "", "selector.custom: expected a string"},
+		{"selector: [spread],", "", "selector: a selector is"},
+		{"", "publish: true,", "publish: use a port"},
+		{"", "publish: {listen: true},", `publish.listen: use a port or "IP:PORT"`},
+		{"", "publish: [80, {listen: 81, port: http}],", "publish[1].port: expected integer"},
+		{"", "publish: [80, true],", "publish[1]: use a port"},
+		{"", "route: 80,", "route: use a host name"},
+		{"", "route: {hosts: [shop.test], sticky: sure},", "route.sticky: expected boolean"},
+	} {
+		manifest := fmt.Sprintf("{%s children: [{id: db, command: /bin/true, port: 8080, %s volumes: [data]}]}", c.ofApp, c.ofChild)
+		wrong, _ := f.dryRun(yamlToJSON(t, manifest))
+		if len(wrong) != 1 || !strings.Contains(wrong[0].Location+": "+wrong[0].Message, c.want) {
+			t.Errorf("%s%s gives %q, want one error with %q", c.ofApp, c.ofChild, wrong, c.want)
+		}
+	}
+}

@@ -74,13 +74,13 @@ func (w *Writer) Write(e sup.Event) error {
 }
 
 // Printable escapes control and bidirectional formatting characters, except newlines, so that
-// untrusted text cannot manipulate a terminal.
+// untrusted text cannot manipulate a terminal. A tab, as in a stack trace, becomes spaces, which start no column.
 func Printable(text string) string {
 	if !strings.ContainsFunc(text, hidden) {
 		return text
 	}
 	var b strings.Builder
-	for _, r := range text {
+	for _, r := range strings.ReplaceAll(text, "\t", "    ") {
 		if hidden(r) {
 			b.WriteString(strings.Trim(strconv.QuoteRuneToASCII(r), "'"))
 		} else {

@@ -96,3 +96,10 @@ func TestPrintableEscapesControlCharacters(t *testing.T) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
+
+func TestTabsOfAStackTraceBecomeSpaces(t *testing.T) {
+	const trace, want = "main.main()\n\tmain.go:7\x1b", "main.main()\n    main.go:7\\x1b"
+	if got := Printable(trace); got != want {
+		t.Errorf("Printable(%q) = %q, want %q", trace, got, want)
+	}
+}

@@ -79,6 +79,6 @@ func printOutput(sess *session.Session, k supervisor.Key, output string) {
 	}
 	sess.Notef("last output of %s:\n", k)
 	for line := range strings.SplitSeq(output, "\n") {
-		sess.Notef("  | %s\n", eventline.Printable(strings.ReplaceAll(line, "\t", "    ")))
+		sess.Notef("  | %s\n", eventline.Printable(line))
 	}
 }
