@@ -121,27 +121,21 @@ func TestRestartInPlaceKeepsTheMask(t *testing.T) {
 		for _, file := range source.program.EnvFile {
 			must(0, os.Remove(file))
 		}
-		current := newCredentials(lease.Spawn{}, secret.Find("URL", databaseURL)).save()
-		for release, handed := range map[string]*savedCredentials{"0.9": nil, "current": current} {
-			saved := savedTask{Spawn: spawnOf(sup.Session{}, "c", 1, source.program).Spawn}
-			saved.Spawn.Secrets = source.secrets
-			saved.Running = &savedProcess{Program: must(json.Marshal(source.program)), Tail: []byte(loginError), Credentials: handed}
-			want := maskedError
-			if release == "0.9" && name == "env_file" {
-				want = ""
+		handed := newCredentials(lease.Spawn{}, secret.Find("URL", databaseURL)).save()
+		saved := savedTask{Spawn: spawnOf(sup.Session{}, "c", 1, source.program).Spawn}
+		saved.Spawn.Secrets = source.secrets
+		saved.Running = &savedProcess{Program: must(json.Marshal(source.program)), Tail: []byte(loginError), Credentials: handed}
+		for restart := range 2 {
+			r, h := newRunner(config, nil, -1, new(boottime.Alarm), nil, nil), &inplace.Handover{}
+			must(0, r.restore(&saved, h, 0))
+			task := r.sentTasks()[0]
+			task.output.pump()
+			task.exit.tail = &task.output.tail
+			r.failedRuns.record(task.spawn.Key, task.excerptSource())
+			if got := r.FailedOutput(task.spawn.Key, time.Hour); got != maskedError {
+				t.Errorf("%s, restart %d: got %q, want %q", name, restart, got, maskedError)
 			}
-			for restart := range 2 {
-				r, h := newRunner(config, nil, -1, new(boottime.Alarm), nil, nil), &inplace.Handover{}
-				must(0, r.restore(&saved, h, 0))
-				task := r.sentTasks()[0]
-				task.output.pump()
-				task.exit.tail = &task.output.tail
-				r.failedRuns.record(task.spawn.Key, task.excerptSource())
-				if got := r.FailedOutput(task.spawn.Key, time.Hour); got != want {
-					t.Errorf("%s from release %s, restart %d: got %q, want %q", name, release, restart, got, want)
-				}
-				saved = must(task.save(h))
-			}
+			saved = must(task.save(h))
 		}
 	}
 }

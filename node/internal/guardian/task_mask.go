@@ -43,6 +43,9 @@ func (t *task) excerptSource() *outputTail {
 }
 
 func (c *credentials) save() *savedCredentials {
+	if c == nil {
+		return nil
+	}
 	saved := new(savedCredentials)
 	for _, value := range c.values {
 		saved.Values = append(saved.Values, []byte(value))
@@ -50,7 +53,7 @@ func (c *credentials) save() *savedCredentials {
 	return saved
 }
 
-// restoreCredentials reads no file.
+// restoreCredentials reads no file. Without saved credentials, the run gets no excerpts.
 func (t *task) restoreCredentials(saved *savedCredentials) {
 	if saved == nil {
 		return

@@ -39,7 +39,7 @@ func (a *agentDriver) config() agent.Config {
 	w := h.w
 	return agent.Config{
 		Node: h.name, ID: h.identity(), Instance: h.instance(), Loopback: h.loopback(), Addr: h.addr, Voter: h.disk.runs,
-		Tags: h.tags(), Behaviors: w.plan.behaviors(), Level: uint64(h.reads),
+		Tags: h.tags(), Behaviors: w.plan.behaviors(), Level: h.level(),
 		Settings: w.plan.Settings, Gen: h.gen, Seed: w.rng.Uint64(), Mutant: agent.Mutant(w.mutant.agent()),
 		Extension: w.plan.extension(),
 	}

@@ -63,6 +63,14 @@ func (h *host) serve(in bool) {
 // earlierFormat draws the format of an earlier program with which the current one works.
 func (w *World) earlierFormat() int { return format.Oldest + w.rng.IntN(format.Version-format.Oldest) }
 
+// level returns the format that the host's agent registers, on which both the leader and Apply base an upgrade.
+func (h *host) level() uint64 {
+	if h.w.mutant.is("upgraded_too_early") {
+		return format.Version
+	}
+	return uint64(h.reads)
+}
+
 // install puts another version of the program on the host.
 func (h *host) install(version int) {
 	h.w.tracef("%s gets version %d", h.name, version)
@@ -123,6 +131,7 @@ func (w *World) replacementHost(previous *host) *host {
 // replaceAndUpgrade replaces a server that has a new disk (B4), and raises the cluster version once all support
 // it (E1). If the old version prevents the replacement, it upgrades the hosts one by one.
 func (w *World) replaceAndUpgrade() {
+	w.upgrade()
 	l := w.raft.changes()
 	if l == nil {
 		if w.raft.leads() != nil && slices.ContainsFunc(w.hosts, func(h *host) bool { return h.waits && !h.gone }) {
@@ -133,7 +142,6 @@ func (w *World) replaceAndUpgrade() {
 				}
 			}
 		}
-		w.upgrade()
 		return
 	}
 	for _, h := range w.hosts {
@@ -171,7 +179,7 @@ func (w *World) upgrade() {
 			up.Emptied = append(up.Emptied, h.name)
 		}
 	}
-	if l.p.rep.state.Upgradable(&up, servers...) == nil || w.mutant.is("upgraded_too_early") {
+	if l.p.rep.state.Upgradable(&up, servers...) == nil {
 		l.operate(fsm.Command{Upgrade: &up})
 	}
 }

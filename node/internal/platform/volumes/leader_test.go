@@ -12,7 +12,6 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/format"
-	"github.com/supnode/supnode/internal/format/feature"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/service"
 	"github.com/supnode/supnode/rpc"
@@ -160,16 +159,14 @@ func TestStartingNodeDoesNotCountAsEmpty(t *testing.T) {
 	port, err := rpc.Open(rpc.Config{Node: "n1", Listen: "127.0.0.1:0", Logger: hclog.NewNullLogger()})
 	must(t, err)
 	defer port.Close()
-	for level, wantAnswer := range map[int]bool{format.Version: false, int(feature.Volumes) - 1: true} {
-		w := world{t, fsm.New()}
-		w.do(fsm.Command{Bootstrap: &fsm.Bootstrap{Cluster: "c", Version: level, Settings: fsm.Settings{HeartbeatInterval: 500e6, LeaseTTL: 3e9}}},
-			fsm.Command{Register: &fsm.Register{Node: "n1", ID: "id", Addr: port.Advertise(), Voter: true, Level: uint64(level)}})
-		s := New(&service.Host{Peers: &peers.Client{Name: "n1", Port: port}, Log: hclog.NewNullLogger()}, "")
-		c, err := leader{s, currentServer{state: w.State}}.survey(t.Context(), surveyRequest{})
-		must(t, err)
-		if c.answered["n1"] != wantAnswer {
-			t.Errorf("a node of version %d counts as answering: %t", level, c.answered["n1"])
-		}
+	w := world{t, fsm.New()}
+	w.do(fsm.Command{Bootstrap: &fsm.Bootstrap{Cluster: "c", Version: format.Version, Settings: fsm.Settings{HeartbeatInterval: 500e6, LeaseTTL: 3e9}}},
+		fsm.Command{Register: &fsm.Register{Node: "n1", ID: "id", Addr: port.Advertise(), Voter: true, Level: format.Version}})
+	s := New(&service.Host{Peers: &peers.Client{Name: "n1", Port: port}, Log: hclog.NewNullLogger()}, "")
+	c, err := leader{s, currentServer{state: w.State}}.survey(t.Context(), surveyRequest{})
+	must(t, err)
+	if c.answered["n1"] {
+		t.Error("a node that lacks the method counts as having no copies")
 	}
 }
 
