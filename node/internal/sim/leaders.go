@@ -31,6 +31,7 @@ type leadership struct {
 	parts    map[uint64]bool           // the requests that carry part of a manifest
 	waits    map[string][]*clientRequest
 	queue    []leader.Event // waiting for the driver's next turn
+	upgrade  uint64         // the ID of an unanswered Upgrade, or 0
 	turning  bool
 	wake     uint64
 	dials    []*dial
@@ -187,6 +188,9 @@ func (l *leadership) do(act leader.Action) {
 			s.toAgent.send(0, func() { s.agentLearns(0) })
 		}
 	case leader.Answer:
+		if act.ID == l.upgrade {
+			l.upgrade = 0
+		}
 		if k := l.asks[act.ID]; k != nil {
 			delete(l.asks, act.ID)
 			switch {

@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/format"
+	"github.com/supnode/supnode/node/internal/leader"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -166,7 +167,7 @@ func (w *World) version() int {
 // upgrade raises the state's version.
 func (w *World) upgrade() {
 	l := w.raft.lastLeader
-	if l == nil || l.deposed || l.over || l.shell == nil || l.p.rep.state.Version() >= format.Version {
+	if l == nil || l.deposed || l.over || l.shell == nil || l.upgrade != 0 || l.p.rep.state.Version() >= format.Version {
 		return
 	}
 	var servers []sup.NodeName
@@ -180,6 +181,7 @@ func (w *World) upgrade() {
 		}
 	}
 	if l.p.rep.state.Upgradable(&up, servers...) == nil {
-		l.operate(fsm.Command{Upgrade: &up})
+		l.upgrade = w.id()
+		l.event(leader.Asked{ID: l.upgrade, Command: fsm.Command{Upgrade: &up}})
 	}
 }

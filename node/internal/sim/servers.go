@@ -227,6 +227,9 @@ func (r *raftLog) admit(l *leadership, h *host) bool {
 	if slices.ContainsFunc(r.conf, func(s raft.Server) bool { return s.ID == h.disk.id }) || !h.up() || !r.w.net.joined(l.p.h, h) {
 		return false
 	}
+	if l.upgrade != 0 { // an upgrade excludes changes of the servers, as in membership.Manager.Exclusive
+		return false
+	}
 	if h.reads < l.p.rep.state.Version() && !r.w.mutant.is("older_server_added") { // E2
 		h.install(format.Version)
 		return false
