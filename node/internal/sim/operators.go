@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -157,10 +158,13 @@ func (w *World) version() int {
 	if w.plan.Mixed && w.plan.DataVersion > 0 {
 		return w.plan.DataVersion
 	}
-	least := format.Version
+	// A restarted leader may propose a Bootstrap before it has applied the stored one. The real one waits
+	// for that, so a later Bootstrap must not bring a newer format into the log.
+	least := cmp.Or(w.firstVersion, format.Version)
 	for _, h := range w.hosts[:w.plan.Voters] {
 		least = min(least, h.reads)
 	}
+	w.firstVersion = least
 	return least
 }
 

@@ -144,6 +144,7 @@ type World struct {
 	sleepers        []*sleeper
 	isolated        *host // cut off by operatePair
 	pairVersion     int
+	firstVersion    int                    // of the first Bootstrap, or 0
 	asks            []*clientRequest       // every request, for failure reports
 	restartSteps    map[sup.Session]uint64 // the newest that was committed
 	timedOut        map[sup.NodeName]bool  // nodes that have not registered since their session timed out
