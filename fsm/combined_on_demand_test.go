@@ -24,8 +24,9 @@ var _ = addFeature(combinedFeature{actions: []action{
 	onChild(1, anyChild, func(_ *scenario, c *Child) *Command {
 		return &Command{Checkpoint: &Checkpoint{Key: c.Key, Alarms: &Alarms{}, OnlyAlarms: true, IfAlarms: []byte("alarm")}}
 	}),
-	onChild(2, placedChild, func(_ *scenario, c *Child) *Command {
-		return &Command{Report: &Report{Key: c.Key, Inc: c.Inc, Kind: ReportEnded, Reason: sup.ExitError, Unfit: true}}
+	onChild(2, placedChild, func(g *scenario, c *Child) *Command {
+		unreadable := g.s.has(feature.LastingState)
+		return &Command{Report: &Report{Key: c.Key, Inc: c.Inc, Kind: ReportEnded, Reason: sup.ExitError, Unfit: true, Unreadable: unreadable}}
 	}),
 	{2, func(g *scenario) *Command {
 		rec := g.anySupervisor()

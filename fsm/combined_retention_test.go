@@ -71,9 +71,9 @@ func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
 	if manifest == nil {
 		return nil
 	}
-	protected := storedCheckpoints(g.s)
+	protected, states := storedCheckpoints(g.s), savedStates(g.s)
 	for k := range protected {
-		if !g.isPermanentPath(manifest, k, e) {
+		if !g.isPermanentPath(manifest, k, e) || states[k] == nil { // a record of sent messages alone is no state
 			delete(protected, k)
 		}
 	}
@@ -188,6 +188,11 @@ func storedCheckpoints(s *State) keySet {
 				all[d.Key] = true
 			}
 		}
+		for d := range t.removed.keys() {
+			if d.Record == nil {
+				all[d.Key] = true
+			}
+		}
 	}
 	return all
 }
@@ -237,7 +242,7 @@ func (g *scenario) trackTerminations(e Entry) {
 func (g *scenario) keepsData(c *StopSupervisor) bool {
 	k, nested := c.Name.Parent()
 	manifest := g.s.trees.Get(appName).manifest()
-	return c.KeepData && g.s.has(feature.RetainedKeys) && nested && manifest != nil && findSpec(manifest, k) != nil
+	return g.s.has(feature.LastingState) || c.KeepData && g.s.has(feature.RetainedKeys) && nested && manifest != nil && findSpec(manifest, k) != nil
 }
 
 func findSpec(m *sup.Spec, k sup.Key) *sup.ChildSpec {

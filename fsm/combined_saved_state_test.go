@@ -59,7 +59,10 @@ func (g *scenario) saveNestedKey() *Command {
 	default:
 		g.complete(Command{StartChild: &StartChild{Supervisor: rec.Name, Spec: new(keys.WithDefaults())}})
 	}
-	g.complete(Command{Activate: &Activate{Key: k, Create: true}})
+	g.complete(Command{Activate: &Activate{Key: k, Create: true, Args: subset(g, [][]byte{[]byte(`"x"`)})}})
+	if g.oneIn(4) {
+		return nil
+	}
 	if g.oneIn(3) {
 		return &Command{Checkpoint: &Checkpoint{Key: k, Alarms: &Alarms{Due: 1, Data: []byte("alarm")}, OnlyAlarms: true}}
 	}
@@ -101,7 +104,10 @@ func (g *scenario) deleteRetainedKey() *Command {
 	if g.oneIn(3) {
 		return &Command{Checkpoint: &Checkpoint{Key: k, Forget: true}}
 	}
-	path, _ := k.Supervisor.Parent()
+	path, nested := k.Supervisor.Parent()
+	if !nested {
+		path = k
+	}
 	return g.request(Command{TerminateChild: &TerminateChild{Key: oneOf(g, k, path)}})
 }
 
@@ -115,7 +121,10 @@ func savedStates(s *State) map[sup.Key][]*Kept {
 		}
 	}
 	for k := range storedCheckpoints(s) {
-		kept, _ := s.Checkpoint(k)
+		var kept *Kept
+		if c := s.Child(k); c != nil {
+			kept = c.Kept
+		}
 		add(k, cmp.Or(t.shelved.Get(k), t.detached.Get(k), &detachedCheckpoint{Kept: kept}).Kept)
 	}
 	for d := range t.removed.keys() {
@@ -229,7 +238,7 @@ func (g *scenario) checkKeysHaveReturned() {
 		return
 	}
 	for d := range t.removed.keys() {
-		if spec := template(d.Key.Supervisor); spec != nil && spec.Behavior == d.Record.Spec.Behavior {
+		if spec := template(d.Key.Supervisor); spec != nil && d.Record != nil && spec.Behavior == d.Record.Spec.Behavior {
 			g.Fatalf("the retained key %s has not returned", d.Key)
 		}
 	}

@@ -34,6 +34,9 @@ func (tx *txn) migrate(from int) {
 	if !feature.RetainedKeys.In(from) && tx.has(feature.RetainedKeys) {
 		tx.migrateRetainedKeys()
 	}
+	if !feature.LastingState.In(from) && tx.has(feature.LastingState) {
+		tx.migrateLastingState()
+	}
 	if !feature.VolumeDefaults.In(from) && tx.has(feature.VolumeDefaults) {
 		for sv := range tx.supervisors.All() {
 			for c := range sv.children.All() {
@@ -80,6 +83,17 @@ func (tx *txn) migrateRetainedKeys() {
 				t.removed.put(d)
 			}
 		}
+		if tx.Supervisor(t.Name).Status == sup.StatusStopped {
+			tx.exemptKeys(t)
+		}
+	}
+}
+
+// migrateLastingState protects the checkpoints that an eviction, or the end of an apply, would have deleted.
+func (tx *txn) migrateLastingState() {
+	for t := range tx.trees.All() {
+		tx.editTree(t.Name)
+		tx.retainCheckpoints(t, func(d *detachedCheckpoint) bool { return d.Orphan })
 		if tx.Supervisor(t.Name).Status == sup.StatusStopped {
 			tx.exemptKeys(t)
 		}

@@ -65,7 +65,8 @@
 // # Saved state
 //
 // A checkpoint is part of its child's record, and is detached while there is none (edit_checkpoints.go).
-// The keys of a removed supervisor wait in a third place, which only a request empties (edit_removed_keys.go).
+// The state of a removed child waits in a third place until a child returns or a request deletes it: keys with
+// their records (edit_removed_keys.go), and other checkpoints alone (edit_unclaimed.go).
 //
 // # Rollouts
 //
@@ -116,8 +117,8 @@
 //   - available: running for min_healthy_time; serving: running, reachable and not unready
 //   - tree: the data of a top-level supervisor that outlives its children, such as its revisions
 //   - dynamic child: a child that no manifest declares; key: one that is made from a template by name
-//   - orphan: a checkpoint whose child only another apply can bring back; an [Orphan] is instead
-//     a command that was given up on a lost node
+//   - unclaimed: a checkpoint whose child only a request can bring back, or an orphan before version 12;
+//     an [Orphan] is instead a command that was given up on a lost node
 //   - editable: copied by this entry, which may therefore modify it. An edit can replace a record, so
 //     callers continue with the returned record or look it up again.
 //   - touched: modified by this entry and due to be advanced

@@ -243,7 +243,7 @@ func (tx *txn) free(sv *supervisor, c *Child, reason sup.ExitReason, detail stri
 	tx.recordAttemptExit(c, reason, detail)
 	tx.pauseDeliveries(c, exit)
 	c.LastExit, c.Exchanged = exit, 0
-	c.Unmovable, c.Readiness, c.Keep = false, nil, false
+	c.Unmovable, c.Readiness, c.Keep, c.Fenced = false, nil, false, false
 	if c.Why != WhyMove {
 		tx.setMoveTarget(c, "")
 	}
@@ -291,11 +291,7 @@ func (tx *txn) drop(sv *supervisor, c *Child, p *sup.Problem) {
 		sv.subs--
 	}
 	tx.detachCheckpoint(sv, c)
-	if c.KeepsData {
-		tx.retainKeysBelow(c)
-	} else if c.Final || c.Undeclared && !tx.detachRecord(sv, c) { // the child cannot return
-		tx.deleteCheckpoints(c)
-	}
+	tx.disposeState(sv, c)
 	sv.kept -= c.Kept.size()
 	if tx.gone == nil {
 		tx.gone = map[sup.Key]bool{}

@@ -17,10 +17,39 @@ func (tx *txn) detachCheckpoint(sv *supervisor, c *Child) {
 	if c.Kept == nil {
 		return
 	}
-	if t := tx.editTree(topLevel(c.Key.Supervisor)); t != nil {
-		t.detached.put(&detachedCheckpoint{Key: c.Key, Kept: c.Kept})
-		sv.kept -= c.Kept.size()
-		c.Kept = nil
+	t := tx.editTree(topLevel(c.Key.Supervisor))
+	if t == nil {
+		return
+	}
+	d := &detachedCheckpoint{Key: c.Key, Kept: c.Kept}
+	if d.isTentative() && !tx.isFirstStart(c) {
+		d.Kept = d.Kept.settled()
+	}
+	if tx.has(feature.LastingState) && !sv.record.isGenerated(c.Key.Child) {
+		d.Behavior = c.Spec.Behavior
+	}
+	t.detached.put(d)
+	sv.kept -= c.Kept.size()
+	c.Kept = nil
+}
+
+// disposeState decides about the detached state at and below the path of the dropped child c. Unless it is
+// deleted or retained here, it waits for the next record at that path, or for the end of the apply.
+func (tx *txn) disposeState(sv *supervisor, c *Child) {
+	lasts := tx.has(feature.LastingState)
+	if lasts && !c.Started() && !sv.record.stopping() {
+		tx.discardTentative(c)
+	}
+	switch {
+	case c.KeepsData:
+		tx.retainAt(c)
+	case c.Final:
+		tx.deleteCheckpoints(c)
+	case !c.Undeclared || tx.detachRecord(sv, c):
+	case lasts:
+		tx.retainAt(c)
+	default:
+		tx.deleteCheckpoints(c)
 	}
 }
 
@@ -44,7 +73,10 @@ func (tx *txn) attachCheckpoint(sv *supervisor, c *Child) {
 			tx.editTree(t.Name).detached.setRecord(c.Key, nil)
 		}
 	} else if t := tx.editTree(topLevel(c.Key.Supervisor)); t != nil && c.Kept == nil {
-		c.Kept = t.detached.take(c.Key)
+		c.Kept = t.detached.take(c.Key).settled()
+		if c.Kept == nil && t.removed.Len() > 0 && !sv.record.isGenerated(c.Key.Child) {
+			c.Kept = t.removed.claim(c.Key, c.Spec.Behavior)
+		}
 		sv.kept += c.Kept.size()
 	}
 }
@@ -59,6 +91,7 @@ func (tx *txn) deleteCheckpoints(c *Child) {
 	if c.IsSupervisor() {
 		sub := c.Key.Supervisor.Sub(c.Key.Child)
 		t.detached.takeIf(func(d *detachedCheckpoint) bool { return within(d.Key.Supervisor, sub) })
+		t.removed.deleteUnclaimedWithin(sub)
 	}
 }
 
@@ -123,8 +156,8 @@ func (s *State) expectedInSubtrees(t *tree) keySet {
 }
 
 // orphanUnexpected marks a detached checkpoint as an orphan, which may be evicted, if no restart of a
-// sub-supervisor would attach it again. A failed operation leaves such checkpoints. Those of keys move to
-// tree.removed instead (edit_removed_keys.go).
+// sub-supervisor would attach it again. Keys move to tree.removed instead (edit_removed_keys.go), and from
+// version 12 on so do all checkpoints. Only the records of sub-supervisors then become orphans.
 func (tx *txn) orphanUnexpected(t *tree) {
 	if t.detached.Len() == 0 {
 		return
@@ -132,6 +165,7 @@ func (tx *txn) orphanUnexpected(t *tree) {
 	expected := tx.expectedInSubtrees(t)
 	unexpected := func(d *detachedCheckpoint) bool { return !expected[d.Key] || tx.Child(d.Key) != nil }
 	tx.retainKeys(t, unexpected)
+	tx.retainCheckpoints(t, unexpected)
 	for _, d := range ordered.Copy(&t.detached.Map) {
 		next := *d
 		next.Orphan = unexpected(d)
@@ -144,15 +178,17 @@ func (tx *txn) orphanUnexpected(t *tree) {
 	}
 }
 
-// startChildFailed handles the checkpoints of a dropped child whose first start failed. They are
-// deleted unless the last revision declares the child, which may then have inherited them from a failed
-// apply. The keys below it are retained. During an apply, all of this is left to the end of that apply.
+// startChildFailed retains the state that a dropped child had inherited before its first start failed. During an
+// apply, that is left to the end of the apply. Before version 12, only the keys below it are retained, and its
+// checkpoints are deleted unless the last revision declares the child.
 func (tx *txn) startChildFailed(sv *supervisor, c *Child) {
 	if !sv.record.applying() {
 		tx.retainKeysBelow(c)
 	}
 	switch t := tx.editTree(topLevel(c.Key.Supervisor)); {
 	case t == nil || t.detached.Len() == 0 || sv.record.applying():
+	case tx.has(feature.LastingState):
+		tx.retainCheckpointsAt(c)
 	case len(t.Revisions) == 0 || !declares(t.Name, t.manifest().Children, c.Key):
 		tx.deleteCheckpoints(c)
 	case tx.Supervisor(t.Name).Op == nil:

@@ -40,7 +40,7 @@ func (p *player) nextFor(id sup.ChildID) string {
 func (p *player) elapse(d time.Duration) { p.commit(p.entryAfter(int64(d), Command{Tick: &Tick{}})) }
 
 func TestRepeatedCheckpointSendsNothing(t *testing.T) {
-	p := newAccounts(t, format.Version, "template=:permanent!job")
+	p := newAccounts(t, beforeLastingState, "template=:permanent!job")
 	send := sendsTo("bob", "a")
 	p.write("alice", send)
 	p.write("alice", &Checkpoint{})
@@ -113,14 +113,17 @@ func TestMessageOutlivesItsSenderUntilPurge(t *testing.T) {
 	p.want("next", p.nextFor("carol"), "none")
 }
 
-func TestKeyWhoseInitKeepsFailingRests(t *testing.T) {
+func TestPassiveKeyWhoseInitKeepsFailingRests(t *testing.T) {
 	p, alice := newAccounts(t, format.Version, "template=:permanent!job"), key("app", "alice")
 	fail := func() {
 		p.elapse(2 * time.Second)
 		p.run("leader")
 		p.report(alice, ReportInitFailed, sup.ExitError, "the database is down")
 	}
-	p.run("keep app/alice 7 | ended app/alice error")
+	p.run("keep app/alice 7")
+	p.ask(Command{Passivate: &Passivate{Key: alice, Inc: p.s.Child(alice).Inc}})
+	p.run("finish")
+	p.ask(Command{Activate: &Activate{Key: alice}})
 	for range restAfter {
 		fail()
 	}

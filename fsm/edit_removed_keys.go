@@ -38,6 +38,16 @@ func (tx *txn) retainOmittedKeys(t *tree, spec *sup.Spec) {
 	}
 }
 
+// retainOmitted retains all state of the stopped tree t that a resume would not bring back.
+func (tx *txn) retainOmitted(t *tree) {
+	spec := t.retainedSpec()
+	tx.retainOmittedKeys(t, &spec)
+	if t.detached.Len() > 0 && tx.has(feature.LastingState) {
+		expected := t.addExpected(keySet{}, t.Name, &spec)
+		tx.retainCheckpoints(t, func(d *detachedCheckpoint) bool { return !expected[d.Key] })
+	}
+}
+
 // returnKeys prepares a start of sub-supervisor n from spec: the retained keys that fit its template move
 // back to tree.detached, where the start finds them. The keys from the last run of n are first retained in
 // turn, if n has lost its template or if returning keys take their place.

@@ -131,7 +131,7 @@ func TestRevertedRenameIsSupervisedAsBefore(t *testing.T) {
 }
 
 func TestApplyKeepsCheckpointOfDeclaredChildThatFailsToStart(t *testing.T) {
-	p := newPlayer(t, format.Version)
+	p := newPlayer(t, beforeLastingState)
 	p.run("nodes n1 | start app a#1 | finish | add app b | keep app/b 1 | apply app a#2 b | initfailed app/b no | finish")
 	p.wantCheckpoints("app/b=1")
 }

@@ -8,11 +8,11 @@ const (
 	MaxEnded        = 100         // removed children per supervisor whose last exit is kept
 	maxReason       = 1024        // bytes of the reason of a stop
 	MaxNodes        = 10_000      // members ever seen
-	maxSupervisors  = 100_000     // supervisors that are not stopped, or whose keys have state
+	maxSupervisors  = 100_000     // supervisors that are not stopped
 	maxChildren     = 1_000_000   // children of one supervisor
 	MaxChanges      = 50_000      // children that one change of a manifest concerns
 	maxQueue        = 1_000       // requests that wait for one supervisor's operation
-	MaxStopped      = 1_000       // stopped supervisors without keys that stay readable (S37)
+	MaxStopped      = 1_000       // stopped supervisors without state that stay readable (S37)
 	MaxRevisions    = 10          // manifests in the history of a supervisor
 	maxKeys         = 1_000_000   // requests whose outcome is kept (S36)
 	maxPending      = 100_000     // requests that wait for their outcome

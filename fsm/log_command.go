@@ -297,6 +297,8 @@ type Report struct {
 	Leftovers string `cbor:"910,keyasint,omitempty" since:"9,optional"`
 	// Undecodable marks an init that failed because the node's program cannot decode the child's arguments.
 	Undecodable bool `cbor:"1040,keyasint,omitempty" since:"10,optional"`
+	// Unreadable marks an Unfit exit of an actor whose checkpoint the node's program cannot read.
+	Unreadable bool `cbor:"1540,keyasint,omitempty" since:"12,optional"`
 }
 
 // ReportKind is the type of a Report.

@@ -19,7 +19,7 @@ func (tx *txn) checkpoint(k *Checkpoint) Result {
 		return tx.forgetDetached(k)
 	}
 	c := sv.children.Get(k.Key.Child)
-	outdated := !k.Inc.IsZero() && (c.Inc != k.Inc || c.Kept.supersedes(k.Inc, k.Seq))
+	outdated := !k.Inc.IsZero() && (c.Inc != k.Inc || c.Fenced || c.Kept.supersedes(k.Inc, k.Seq))
 	if !tx.has(feature.Checkpoints) || outdated {
 		return stale()
 	}
@@ -49,10 +49,33 @@ func (tx *txn) checkpoint(k *Checkpoint) Result {
 	case kept.size() > c.Kept.size() && sv.kept+kept.size()-c.Kept.size() > MaxCheckpoints:
 		return refused(tx.quota(k.Key.Supervisor, k.Key.Child, "bytes of all checkpoints of a supervisor", MaxCheckpoints))
 	}
+	if k.Inc.IsZero() { // no failure undoes the write of an operator
+		kept = kept.settled()
+	} else if c.Kept == nil && kept != nil && tx.has(feature.LastingState) {
+		kept.Tentative = tx.isFirstStart(c)
+	}
 	sv.kept += kept.size() - c.Kept.size()
-	tx.editChild(sv, c).Kept = kept
+	c = tx.editChild(sv, c)
+	c.Kept = kept
 	tx.exchangeMessages(sv, k)
+	if k.Inc.IsZero() && c.isActor() && tx.has(feature.LastingState) {
+		tx.fence(sv, c)
+	}
 	return Result{Status: OK}
+}
+
+// fence restarts the editable actor c, whose checkpoint an operator has replaced. Its incarnation still has the
+// old state in memory, and so must not save again, not even while it stops.
+func (tx *txn) fence(sv *supervisor, c *Child) {
+	for n := range tx.Nodes() {
+		if n.Refusal != nil && n.Refusal.Child == c.Key { // the node may be able to read the new one
+			tx.noteRefusal(n.Name, nil)
+		}
+	}
+	c.Fenced = c.Phase != Unplaced
+	if c.isActive() && !sv.record.stopping() { // the stop of a supervisor reaches c in its turn
+		tx.stopSlot(sv, c, whyRestart)
+	}
 }
 
 // deleteActor terminates a child at its own request. It answers at once, because the child is waiting.

@@ -59,7 +59,7 @@ func (tx *txn) halt(sv *supervisor, c *Child) {
 	inFirstStart := !c.Started()
 	tx.finishPart(sv, c, nil)
 	c = tx.editSlot(sv, tx.cancelStart(sv, sv.children.Get(c.Key.Child)))
-	c.Halted = true
+	c.Halted, c.Woken = true, false
 	c.waiveFirstStart()
 	if c.Schedule != nil {
 		tx.pauseSchedule(tx.cancelRun(c))

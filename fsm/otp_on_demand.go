@@ -58,13 +58,14 @@ func (tx *txn) markOnDemand(sv *supervisor, c *Child) *Child {
 	return c
 }
 
-// restAfter is the number of consecutive failures of its init after which a key becomes passive.
+// restAfter is the number of consecutive failures of its init after which a key rests.
 const restAfter = 3
 
-// restKey counts a failed init of the editable child c, and reports whether it has made c passive instead
-// of retrying. Without this rule, all keys would keep trying to reach a database that is down. A key is
-// still retried while its supervisor is busy or a rollout includes it.
-func (tx *txn) restKey(sv *supervisor, c *Child, p *sup.Problem) bool {
+// restKey counts a failed init of the editable child c, and reports whether c rests instead of being retried like
+// a crashed child. Without this rule, all keys would keep trying to reach a database that is down. A key that
+// was passive becomes so again, and any other is retried at growing intervals. No key rests while its supervisor
+// is busy or a rollout includes it.
+func (tx *txn) restKey(sv *supervisor, c *Child, tried []sup.NodeName, p *sup.Problem) bool {
 	if !tx.has(feature.RestingKeys) || !tx.isIsolatedKey(sv, c) || !c.isActor() || sv.record.Spec.Strategy.InOrder() {
 		return false
 	}
@@ -72,8 +73,22 @@ func (tx *txn) restKey(sv *supervisor, c *Child, p *sup.Problem) bool {
 	if c.InitRetry.Attempts < restAfter || !sv.idle() || c.Step != nil {
 		return false
 	}
-	tx.halt(sv, tx.answerStartWaiters(sv, tx.markOnDemand(sv, c), p))
+	if c.Woken || !tx.has(feature.LastingState) {
+		tx.halt(sv, tx.answerStartWaiters(sv, tx.markOnDemand(sv, c), p))
+		return true
+	}
+	if c.Spec.MaxRetries != nil { // its own limit applies
+		return false
+	}
+	c = tx.queueRecovery(sv, c, tried...)
+	c.NotBefore = c.InitRetry.Due
+	tx.answerStartWaiters(sv, c, explained(p, "; it will be retried"))
 	return true
+}
+
+// RetriesInit reports whether c is a key that rests between attempts to start. An activation shortens the wait.
+func (c *Child) RetriesInit() bool {
+	return c.Wants && c.InitRetry != nil && c.InitRetry.Attempts >= restAfter
 }
 
 // activate starts a passive child or creates a missing one, and answers once the child runs. It does not
@@ -85,6 +100,13 @@ func (tx *txn) activate(key string, req *Activate) Result {
 		return refused(p)
 	}
 	c := sv.children.Get(k.Child)
+	adopts := c != nil && req.Create && len(req.Args) > 0 && tx.TakesArguments(c)
+	if adopts {
+		c, p = tx.adoptArguments(sv, c, req.Args)
+		if p != nil {
+			return refused(p)
+		}
+	}
 	switch {
 	case c == nil && req.Create:
 		return tx.createOnDemand(sv, key, req)
@@ -97,6 +119,7 @@ func (tx *txn) activate(key string, req *Activate) Result {
 	case c.passive():
 		c = tx.queueStart(sv, c)
 		c.Probation = sv.triesTemplate() // crashes on an unproven template do not count
+		c.Woken = tx.has(feature.LastingState)
 		if c.InitRetry != nil && c.Wants && !c.InitRetry.IsDue(tx.clock, tx.agreed) {
 			c.NotBefore = tx.clock + minRetry // a caller need not wait for the backoff, but must not cause a busy loop
 		}
@@ -105,6 +128,7 @@ func (tx *txn) activate(key string, req *Activate) Result {
 		// instead.
 		c = tx.editChild(sv, c)
 		c.Why = whyRestart
+	case adopts && c.NewArgs && c.Why == whyRestart: // it starts again with the arguments
 	case c.Why != whyNone && c.Why != WhyHalt, c.stoppedByApply():
 		// The child is stopping for another reason. Whether it returns is known only once it has stopped.
 		return refused(busy(fmt.Sprintf("child %s is stopping; try again", k), noBound))
@@ -116,6 +140,9 @@ func (tx *txn) activate(key string, req *Activate) Result {
 		})
 	case len(c.Waiters) >= maxQueue:
 		return refused(busy(fmt.Sprintf("%d requests are already waiting for child %s; try again later", maxQueue, k), maxQueue))
+	case c.RetriesInit() && c.NotBefore > tx.clock+minRetry && tx.has(feature.LastingState):
+		c = tx.editSlot(sv, c)
+		c.NotBefore = tx.clock + minRetry
 	}
 	// The leader reports a lack of nodes only once, so it must look again in order to answer this request.
 	tx.retryPlacement(tx.await(sv, c, key, untilRunning))

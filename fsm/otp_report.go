@@ -35,6 +35,9 @@ func (tx *txn) report(r *Report) Result {
 		tx.explained = r
 		defer func() { tx.explained = nil }()
 	}
+	if (r.Unreadable || r.Undecodable && c.Started()) && tx.has(feature.LastingState) {
+		defer tx.noteRefusal(c.Node, &Refusal{Child: c.Key, Session: c.Session}) // after inferRunning, which would clear it
+	}
 	switch r.Kind {
 	case ReportRunning:
 		if c.Phase != Placed {
@@ -88,6 +91,9 @@ func (tx *txn) report(r *Report) Result {
 	return Result{Status: OK}
 }
 
+// noteRefusal replaces the Refusal of node n. r may be nil.
+func (tx *txn) noteRefusal(n sup.NodeName, r *Refusal) { tx.member(n).edit().Refusal = r }
+
 // markRunning records that a child's init returned (S44). pid is the main process of a command.
 func (tx *txn) markRunning(sv *supervisor, c *Child, pid int) {
 	c = tx.editSlot(sv, c)
@@ -110,7 +116,10 @@ func (tx *txn) markRunning(sv *supervisor, c *Child, pid int) {
 	}
 	c.Ran = c.IsSupervisor() // for a worker, LastNode shows that it has run
 	c.Phase, c.LastNode, c.Lost, c.Avoid, c.StartedAt = Running, c.Node, 0, nil, tx.wall
-	c.PID, c.InitRetry, c.Recovering = pid, nil, false
+	c.PID, c.InitRetry, c.Recovering, c.Woken, c.NewArgs = pid, nil, false, false, false
+	if n := tx.Node(c.Node); n != nil && n.Refusal != nil && n.Refusal.Child == c.Key {
+		tx.noteRefusal(c.Node, nil)
+	}
 	if c.Spec.Backoff != nil || tx.has(feature.StatusTimes) {
 		c.Since = tx.clock
 	}
@@ -194,6 +203,9 @@ func (tx *txn) exited(sv *supervisor, c *Child, reason sup.ExitReason, detail, l
 		tx.stoppedSlot(sv, c)
 		return
 	}
+	if action == exitRemove {
+		tx.retainFinishedKey(sv, c)
+	}
 	switch {
 	case tx.failRolloutOnExit(sv, c, action, nil): // the child has been reverted
 	case announced && action == exitCrash:
@@ -221,6 +233,12 @@ func (tx *txn) initFailed(sv *supervisor, c *Child, r *Report) {
 			c = tx.queueStart(sv, c)
 		}
 		c.Avoid, c.LastExit = avoid, exit
+		return
+	case c.NewArgs && c.Part == partNone && c.Step == nil && !sv.record.stopping():
+		p := tx.initFailedProblem(c.Key, c.Node, truncate(detail, MaxDetail))
+		c = tx.free(sv, c, sup.ExitError, detail)
+		tx.revertArguments(sv, c)
+		tx.answerStartWaiters(sv, tx.queueRecovery(sv, c), explained(p, "; the key starts again without the arguments"))
 		return
 	case undecodable && tx.waitsForDecoder(sv, c):
 		tx.awaitDecoder(sv, c, r)
@@ -287,7 +305,7 @@ func (tx *txn) startFailed(sv *supervisor, c *Child, p *sup.Problem, detail stri
 	c = tx.free(sv, c, sup.ExitError, detail)
 	switch {
 	case tx.failRolloutOnExit(sv, c, action, p): // the child has been reverted
-	case action == exitCrash && tx.restKey(sv, c, p): // the child has become passive
+	case action == exitCrash && tx.restKey(sv, c, tried, p): // the child has become passive, or is retried later
 	case recovers:
 		tx.answerStartWaiters(sv, tx.retryUncounted(sv, c, tried), explained(p, "; it will be retried"))
 	default:

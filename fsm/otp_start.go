@@ -28,6 +28,9 @@ func (tx *txn) startFromManifest(key string, mode startMode, c *StartSupervisor)
 	rec := &Supervisor{Name: name, Home: c.Home, Once: c.Once, Op: &Op{Starters: requestKeys(key)}}
 	plan := startPlan{spec: *spec}
 	if t := tx.keptTree(mode, name); t == nil {
+		if p := tx.mayReplace(&c.Spec); p != nil {
+			return refused(p)
+		}
 		mode = startNew
 	} else {
 		var p *sup.Problem

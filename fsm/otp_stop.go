@@ -43,10 +43,10 @@ func (tx *txn) stopSupervisor(key string, c *StopSupervisor) Result {
 	return Result{Status: Pending}
 }
 
-// terminateSub terminates a sub-supervisor that is not stopped. keepData applies only if a manifest
-// declares the sub-supervisor, because nothing else would bring its data back.
+// terminateSub removes a sub-supervisor that is not stopped, and retains its state. Before version 12, that
+// needs keepData and a manifest that declares the sub-supervisor.
 func (tx *txn) terminateSub(key string, c *TerminateChild, keepData bool) Result {
-	if keepData && tx.has(feature.RetainedKeys) && tx.isDeclared(c.Key) {
+	if tx.has(feature.LastingState) || keepData && tx.has(feature.RetainedKeys) && tx.isDeclared(c.Key) {
 		return tx.terminate(key, c, keepingData)
 	}
 	return tx.terminateChild(key, c)

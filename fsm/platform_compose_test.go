@@ -137,5 +137,5 @@ func TestFailedProjectStartDeletesNoCheckpoint(t *testing.T) {
 	p.wantCheckpoints("app/counter=7")
 	p.applyProject(t, web, "v3")
 	p.run("finish")
-	p.wantCheckpoints("")
+	p.wantUnclaimed("app/counter")
 }

@@ -66,7 +66,7 @@ type Child struct {
 	// Exchanged is the Seq of the incarnation's last checkpoint that sent or handled a durable message.
 	// It is not part of Kept, which an operator can overwrite.
 	Exchanged uint64 `cbor:"740,keyasint,omitempty" since:"6"`
-	// InitRetry counts the consecutive failures of a key's init, and delays its activation by an alarm.
+	// InitRetry counts the consecutive failures of a key's init, and delays its next attempt.
 	InitRetry *Retry `cbor:"741,keyasint,omitempty" since:"6"`
 
 	// DisconnectedAt is the cluster time since which a keep slot's node has been down, or 0.
@@ -125,8 +125,7 @@ type Child struct {
 	// Undeclared is set on a dynamic child of a stopping sub-supervisor. Whether it returns is decided
 	// once it has stopped, because it may yet save state.
 	Undeclared bool `cbor:"840,keyasint,omitempty" since:"7"`
-	// KeepsData is set on a sub-supervisor or a displaced one-off command that is being terminated without
-	// deleting the checkpoints at or below its path.
+	// KeepsData is set on a child that is being removed without deleting the state at or below its path.
 	KeepsData bool `cbor:"990,keyasint,omitempty" since:"8"`
 	// Finished is set on a retained child that had exited for good.
 	Finished bool `cbor:"841,keyasint,omitempty" since:"7"`
@@ -134,6 +133,12 @@ type Child struct {
 	Returned bool `cbor:"842,keyasint,omitempty" since:"7"`
 	// Recovering is set from a child's return or rollback until it runs (otp_recovery.go).
 	Recovering bool `cbor:"843,keyasint,omitempty" since:"7"`
+	// Fenced is set if an operator has replaced the checkpoint, so that the incarnation may save nothing more.
+	Fenced bool `cbor:"1540,keyasint,omitempty" since:"12"`
+	// Woken is set from the activation of a passive child until it runs. Only such a child rests (restKey).
+	Woken bool `cbor:"1541,keyasint,omitempty" since:"12"`
+	// NewArgs is set on a key that has taken arguments, until it runs with them (otp_key_arguments.go).
+	NewArgs bool `cbor:"1542,keyasint,omitempty" since:"12"`
 
 	noted bool   // this copy is listed in Applied.Changed
 	rev   uint64 // the transaction that made this copy and may still modify it
@@ -207,6 +212,12 @@ func (c *Child) setOwnArgCount(n int) { c.Own = n + 1 }
 
 // ownArgCount returns the count that setOwnArgCount has recorded, if any.
 func (c *Child) ownArgCount() (n int, recorded bool) { return c.Own - 1, c.Own > 0 }
+
+// hasRecordedArgs reports whether setOwnArgCount has recorded any args.
+func (c *Child) hasRecordedArgs() bool {
+	n, _ := c.ownArgCount()
+	return n > 0
+}
 
 // isNewMember reports whether c belongs to a per-node set and has never run. It may count as Started.
 func (c *Child) isNewMember() bool { return c.Spec.PerNode && c.LastNode == "" }
@@ -292,6 +303,20 @@ type Kept struct {
 	NoState bool    `cbor:"251,keyasint,omitempty" since:"4"`
 	// Crashing exempts a crash of Inc from the restart intensity.
 	Crashing bool `cbor:"252,keyasint,omitempty" since:"5"`
+	// Tentative is set if a first start has created the checkpoint. It is deleted if that start fails.
+	Tentative bool `cbor:"1540,keyasint,omitempty" since:"12"`
+}
+
+// isState reports whether k has a state or an alarm. k may be nil.
+func (k *Kept) isState() bool { return k != nil && (!k.NoState || k.Alarms != nil) }
+
+// settled returns k without the mark Tentative. k may be nil.
+func (k *Kept) settled() *Kept {
+	if k != nil && k.Tentative {
+		k = new(*k)
+		k.Tentative = false
+	}
+	return k
 }
 
 // size returns the bytes that count towards the supervisor's quota.

@@ -41,6 +41,14 @@ type Node struct {
 	Instance uint64 `cbor:"530,keyasint,omitempty" since:"5"`
 	// Loopback is that of the latest Register or restart in place (P2), or 0.
 	Loopback uint64 `cbor:"900,keyasint,omitempty" since:"9"`
+	// Refusal is the latest actor whose saved state the node's program could not read, or nil.
+	Refusal *Refusal `cbor:"1540,keyasint,omitempty" since:"12"`
+}
+
+// Refusal records that the program of a node's session could not read the state of a child. It is immutable.
+type Refusal struct {
+	Child   sup.Key     `cbor:"1,keyasint"`
+	Session sup.Session `cbor:"2,keyasint"`
 }
 
 // Loss is how a session ended.

@@ -15,9 +15,11 @@ import (
 type templateID struct {
 	path     sup.Name
 	behavior string
+	// unclaimed is set for the checkpoints that children of that supervisor have left without a record.
+	unclaimed bool
 }
 
-// removedTemplate holds the keys of a sub-supervisor that was removed. It is never empty.
+// removedTemplate holds the keys of a sub-supervisor that was removed, or unclaimed checkpoints. It is never empty.
 type removedTemplate struct {
 	id   templateID
 	keys checkpointSet
@@ -28,22 +30,52 @@ type removedKeys struct {
 	ordered.Map[templateID, removedTemplate]
 }
 
-// put adds a key unless it is present. A duplicate can only come from a start that asked for a new
-// supervisor and then failed. Such a start must leave the earlier state as it was.
+// put adds an unclaimed checkpoint, or a key unless it is present. A duplicate key can only come from a start
+// that asked for a new supervisor and then failed. Such a start must leave the earlier state as it was.
 func (m *removedKeys) put(d *detachedCheckpoint) {
 	if m.Len() == 0 {
 		m.Map = ordered.NewMap(func(r *removedTemplate) templateID { return r.id })
 	}
-	id := templateID{d.Key.Supervisor, d.Record.Spec.Behavior}
+	id := templateID{path: d.Key.Supervisor, behavior: d.Behavior, unclaimed: true}
+	if d.Record != nil {
+		id = templateID{path: d.Key.Supervisor, behavior: d.Record.Spec.Behavior}
+	}
 	if m.Get(id) == nil {
 		ordered.Add(&m.Map, &removedTemplate{id: id})
 	}
-	if r := m.Get(id); r.keys.Get(d.Key) == nil {
-		r.keys.put(&detachedCheckpoint{Key: d.Key, Kept: d.Kept, Record: d.Record})
+	if r := m.Get(id); id.unclaimed {
+		r.keys.put(d)
+	} else if r.keys.Get(d.Key) == nil {
+		r.keys.put(&detachedCheckpoint{Key: d.Key, Kept: d.Kept.settled(), Record: d.Record})
 	}
 }
 
-// keys yields all keys.
+// claim removes and returns the unclaimed checkpoint for a child with the path k and a behavior, or nil. One
+// from before version 12 has no behavior, and suits any.
+func (m *removedKeys) claim(k sup.Key, behavior string) *Kept {
+	for _, behavior := range [...]string{behavior, ""} {
+		r := m.Get(templateID{path: k.Supervisor, behavior: behavior, unclaimed: true})
+		if r == nil || r.keys.Get(k) == nil {
+			continue
+		}
+		if r.keys.Len() == 1 {
+			ordered.Delete(&m.Map, r.id)
+		}
+		return r.keys.take(k)
+	}
+	return nil
+}
+
+// deleteUnclaimedWithin deletes the unclaimed checkpoints of supervisor n and of its descendants.
+func (m *removedKeys) deleteUnclaimedWithin(n sup.Name) {
+	for _, r := range ordered.Copy(&m.Map) {
+		if r.id.unclaimed && within(r.id.path, n) {
+			ordered.Delete(&m.Map, r.id)
+		}
+	}
+}
+
+// keys yields all keys and unclaimed checkpoints.
 func (m *removedKeys) keys() iter.Seq[*detachedCheckpoint] {
 	return func(yield func(*detachedCheckpoint) bool) {
 		for r := range m.All() {

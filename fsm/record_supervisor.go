@@ -162,6 +162,20 @@ func (rec *Supervisor) hasUnaddedChildren() bool { return rec.starting() && len(
 // (S34).
 func (rec *Supervisor) hasTemplate() bool { return rec.Spec.Strategy == sup.SimpleOneForOne }
 
+// isKey reports whether the child id is made from the template, and its caller chose the ID.
+func (rec *Supervisor) isKey(id sup.ChildID) bool { return rec.hasTemplate() && !id.IsGenerated() }
+
+// isGenerated reports whether the child id is made from the template, and is not a key.
+func (rec *Supervisor) isGenerated(id sup.ChildID) bool { return rec.hasTemplate() && id.IsGenerated() }
+
+// hasOwnArgs reports whether the template child c adds args to those of its template.
+func (rec *Supervisor) hasOwnArgs(c *Child) bool {
+	if own, recorded := c.ownArgCount(); recorded {
+		return own > 0
+	}
+	return len(c.Spec.Args) > len(rec.Spec.ChildTemplate.Args)
+}
+
 // stopsTogether reports whether its children are all asked to stop at once (S13), or all killed (S48).
 func (rec *Supervisor) stopsTogether() bool {
 	return rec.hasTemplate() || rec.Spec.StopOrder == sup.StopTogether || rec.stopping() && rec.Op.Now

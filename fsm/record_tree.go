@@ -22,7 +22,8 @@ type tree struct {
 	// shelved are the checkpoints that the start in progress does not inherit. They are deleted if
 	// it succeeds and restored otherwise.
 	shelved checkpointSet
-	// removed are the keys that wait for their supervisor to be added again (edit_removed_keys.go).
+	// removed are the keys that wait for their supervisor to be added again (edit_removed_keys.go), and
+	// the unclaimed checkpoints (edit_unclaimed.go).
 	removed removedKeys
 	counted int64 // this tree's share of State.evictable
 }
@@ -47,7 +48,8 @@ type treeHeader struct {
 	LegacyDefaults []sup.Key `cbor:"830,keyasint,omitempty" since:"7"`
 	Applying       bool      `cbor:"840,keyasint,omitempty" since:"7"` // see tree.startMode
 	Completed      bool      `cbor:"841,keyasint,omitempty" since:"7"` // the last stop was an auto-shutdown
-	// HasKeys is set while the tree is stopped and has a key with state, which exempts it from eviction.
+	// HasKeys is set while the tree is stopped and has state, which exempts it from eviction. Before
+	// version 12, only the state of keys counts.
 	HasKeys bool `cbor:"990,keyasint,omitempty" since:"8"`
 }
 
@@ -76,7 +78,11 @@ type detachedCheckpoint struct {
 	Orphan bool `cbor:"3,keyasint,omitempty"`
 	// Record is set for a dynamic child that returns with its sub-supervisor. Kept may then be nil.
 	Record *Child `cbor:"840,keyasint,omitempty" since:"7"`
+	// Behavior is that of the child. It is empty for a generated child, and if it is unknown.
+	Behavior string `cbor:"1540,keyasint,omitempty" since:"12"`
 }
+
+func (d *detachedCheckpoint) isTentative() bool { return d.Kept != nil && d.Kept.Tentative }
 
 // isKey reports whether d belongs to a key, which is a child of a sub-supervisor's template whose ID its
 // caller chose. No other worker has a Record.
@@ -112,8 +118,9 @@ func (m *checkpointSet) put(d *detachedCheckpoint) {
 
 // setRecord replaces the Record at k, and keeps the checkpoint. record may be nil.
 func (m *checkpointSet) setRecord(k sup.Key, record *Child) {
+	old := cmp.Or(m.Get(k), &detachedCheckpoint{})
 	if kept := m.take(k); kept != nil || record != nil {
-		m.put(&detachedCheckpoint{Key: k, Kept: kept, Record: record})
+		m.put(&detachedCheckpoint{Key: k, Kept: kept, Record: record, Behavior: old.Behavior})
 	}
 }
 

@@ -44,7 +44,7 @@ func TestWhatBecomesOfRemovedKeys(t *testing.T) {
 		{removeKeys + "apply app a keys{;saved} | finish | keep app/keys/saved 9 | apply app a | finish | apply %", keyIDs, ""},
 		{removeKeys + stop + "resume app", "", "app/keys:exec:3"},
 		{removeKeys + stop + "start % keep_data=1", keyIDs, ""},
-		{removeKeys + stop + "start %", "", ""},
+		{removeKeys + stop + "start %", keyIDs, ""},
 		{removeKeys + stop + "start % | initfailed app/a no", "", "app/keys:exec:3"},
 		{removeKeys + stop + "apply % | initfailed app/a no", "", "app/keys:exec:3"},
 		{removeKeys + stop + "purge app | start %", "", ""},
@@ -60,8 +60,8 @@ func TestWhatBecomesOfRemovedKeys(t *testing.T) {
 		{"stop app/keys keep_data=1 | " + stop + "apply %", keyIDs, ""},
 		{"stop app/keys keep_data=1 | terminate app/keys", "", ""},
 		{"terminate app/keys | stop app/keys keep_data=1", "", ""},
-		{"stop app/keys", "", ""},
-		{removeKeys + "add app keys{template;} | finish | stop app/keys keep_data=1", "", ""},
+		{"stop app/keys", "", "app/keys:exec:3"},
+		{removeKeys + "add app keys{template;} | finish | stop app/keys keep_data=1", "", "app/keys:exec:3"},
 	} {
 		t.Run(c.script, func(t *testing.T) {
 			p := playerWithKeys(t, format.Version, withKeys, "app/keys")
@@ -187,7 +187,7 @@ func TestKeysAreNeverEvicted(t *testing.T) {
 }
 
 func TestStoppedTreesCountAsSupervisorsUntilTheirKeysAreDeleted(t *testing.T) {
-	p := playerWithKeys(t, format.Version, withKeys, "app/keys")
+	p := playerWithKeys(t, beforeLastingState, withKeys, "app/keys")
 	p.run(removeKeys + "stop app | finish")
 	p.ask(Command{Set: &Set{RetainedBytes: 1}})
 	p.want("retained_bytes", p.s.RetainedBytes(), "0")

@@ -11,7 +11,8 @@ import (
 
 // The setting retained_bytes limits the data that no running child needs. Beyond it, data is evicted
 // from the least to the most valuable: old revisions, stopped trees, orphaned checkpoints, and trees
-// that their restart intensity has stopped. Keys with state are never evicted.
+// that their restart intensity has stopped. Saved state is never evicted; before version 12, that
+// holds only for keys.
 
 // RetainedBytes returns the size of the data that counts towards the retained_bytes setting.
 func (s *State) RetainedBytes() int64 { return s.evictable }

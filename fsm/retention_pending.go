@@ -9,7 +9,8 @@ import (
 )
 
 // The manifest of a start or an apply is tree.Pending until that operation ends. Only then does it
-// become a revision, and only then are the checkpoints of the children that it omits deleted.
+// become a revision, and only then do the checkpoints of the children that it omits become unclaimed.
+// Before version 12, they are orphaned and pruned instead.
 // Sub-supervisors have no tree, so these functions do nothing for them.
 
 // treeApplying notes the manifest of an apply that begins.

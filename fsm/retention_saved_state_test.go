@@ -22,9 +22,10 @@ func (p *player) ids(n sup.Name) string {
 
 // fill gives a template supervisor a key for each kind of state, one without, and two workers.
 func (p *player) fill(n sup.Name) {
-	for _, id := range []sup.ChildID{"saved", "alarm", "mail", "empty"} {
-		p.ask(Command{Activate: &Activate{Key: key(n, id), Create: true, Args: args("7")}})
+	for _, id := range []sup.ChildID{"saved", "alarm", "mail"} {
+		p.getOrStart(key(n, id), "7")
 	}
+	p.getOrStart(key(n, "empty"))
 	p.run(fmt.Sprintf("spawn %s | spawn %[1]s | finish | keep %[1]s/saved 1 | keep %[1]s/child_5 2", n))
 	p.apply(Command{Checkpoint: &Checkpoint{Key: key(n, "alarm"), Alarms: &Alarms{Due: 1, Data: []byte("a")}, OnlyAlarms: true}})
 	p.send(key(n, "empty"), key(n, "mail"))
@@ -52,7 +53,7 @@ func TestWhichTemplateChildrenReturn(t *testing.T) {
 		{top, crash + "apply % max_children=1", stateful + " child_5"},
 		{top, stop + "most 1 | apply % | reboot | carryon | most 0 | carryon", stateful + " child_5"},
 		{top, stop + "apply app a | resume app", all},
-		{top, stop + "start %", ""},
+		{top, stop + "start % | purge app | start %", ""},
 		{nested, "restart app/keys", stateful},
 		{nested, "ended app/a error", stateful},
 		{nested, "ended app/keys/child_6 error", stateful},
@@ -67,8 +68,8 @@ func TestWhichTemplateChildrenReturn(t *testing.T) {
 		{nested, stop + "start % keep_data=1", stateful},
 		{nested, stop + "apply %", stateful},
 		{nested, stop + "apply app keys{;x} | resume app", stateful},
-		{nested, stop + "start % | initfailed app/a no | finish | apply %", stateful},
-		{nested, stop + "start %", ""},
+		{nested, stop + "start % | apply %", stateful},
+		{nested, stop + "start % | purge app | start %", ""},
 	} {
 		t.Run(c.script, func(t *testing.T) {
 			p, n := newPlayer(t, format.Version), sup.Name("app")
@@ -138,10 +139,10 @@ func TestFailedStartWithTemporaryTemplateKeepsKeys(t *testing.T) {
 	p.wantCheckpoints("app/keys/alarm= app/keys/saved=1")
 }
 
-func TestApplyRerunsBatchOnlyAfterAutoShutdown(t *testing.T) {
+func TestApplyOfFormat11RerunsBatchOnlyAfterAutoShutdown(t *testing.T) {
 	const batch = "app *job:transient keys{template;} auto=any_significant"
 	for end, want := range map[string]string{"stop app": "app/job=9 ", "ended app/job normal": ""} {
-		p := newPlayer(t, format.Version)
+		p := newPlayer(t, beforeLastingState)
 		p.run("nodes n1 | start " + batch + " | finish | keep app/job 9")
 		p.fill("app/keys")
 		p.run(end + " | finish | reboot | apply " + batch + " | finish")
@@ -241,7 +242,7 @@ func TestPurgeKeepsMessagesThatCanBeReceived(t *testing.T) {
 }
 
 func TestStoppedSupervisorsWithoutStateAreEvictedFirst(t *testing.T) {
-	p := newPlayer(t, format.Version)
+	p := newPlayer(t, beforeLastingState)
 	p.run("nodes n1 | start app a | finish")
 	var jobs []Command
 	mail := &Checkpoint{}

@@ -51,6 +51,28 @@ func (s *State) keptTree(mode startMode, n sup.Name) *tree {
 	return nil
 }
 
+// mayReplace refuses to start a new supervisor from manifest if that would delete the state of a stopped one.
+func (s *State) mayReplace(manifest *sup.Spec) *sup.Problem {
+	t := s.keptTree(startKeep, manifest.Name)
+	if t == nil || !t.HasKeys || !s.has(feature.LastingState) {
+		return nil
+	}
+	var lost sup.Key
+	if c := s.retainedKeyWithState(t); c != nil {
+		lost = sup.Key{Supervisor: t.Name, Child: c.Spec.ID}
+	}
+	for _, d := range s.discardedBy(t, startNew, s.expanded(manifest)) {
+		if lost.Child == "" && s.isLasting(t, d) {
+			lost = d.Key
+		}
+	}
+	if lost.Child == "" {
+		return nil
+	}
+	return conflict(sup.Key{Supervisor: t.Name}, "cannot start a new supervisor %q: the stopped one has saved state, such as that of %s; "+
+		"to keep the state, use Ensure, keep_data or `supnode apply`; to delete it, use Purge or `supnode rm --yes %[1]s`", t.Name, lost)
+}
+
 // planStart plans the start of the stopped tree t from the manifest next.
 func (s *State) planStart(t *tree, mode startMode, next *sup.Spec) (startPlan, *sup.Problem) {
 	plan, old := newStartPlan(next), newSupervisor(t.Stopped)
@@ -85,7 +107,7 @@ func (s *State) blocksStrategyChange(t *tree, mode startMode, c *Child) bool {
 	if mode == startApply {
 		return !c.Spec.ID.IsGenerated()
 	}
-	return !s.has(feature.SavedState) || c.IsSupervisor() || s.hasState(t, sup.Key{Supervisor: t.Name, Child: c.Spec.ID})
+	return !s.has(feature.SavedState) || c.IsSupervisor() || s.childHasState(t, t.Stopped, c)
 }
 
 // planResume plans the start of a stopped tree with the children that it had.
@@ -185,7 +207,7 @@ func (s *State) checkKeptChildren(c *StartSupervisor) *sup.Problem {
 func (s *State) withReturning(mode startMode, manifest *sup.Spec) (*sup.Spec, *sup.Problem) {
 	t := s.keptTree(mode, manifest.Name)
 	if t == nil {
-		return nil, nil
+		return nil, s.mayReplace(manifest)
 	}
 	plan, p := s.planStart(t, mode, manifest)
 	p = cmp.Or(p, s.checkReturning(t, &plan))

@@ -81,7 +81,8 @@ func (p *player) revisions(n sup.Name) (numbers []uint64) {
 	return numbers
 }
 
-func TestCheckpointLifetime(t *testing.T) {
+// TestStateBelongsToItsPath has the rules of later versions.
+func TestCheckpointLifetimeInFormat11(t *testing.T) {
 	const (
 		manifest = "app a sub{;x} max=0/5s"
 		both     = "app/a=1 app/sub/x=2"
@@ -124,7 +125,7 @@ func TestCheckpointLifetime(t *testing.T) {
 		"intensity, failed start":   {crash + typo + "start " + manifest, "app/a=9 app/sub/x=2"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := newPlayer(t, format.Version)
+			p := newPlayer(t, beforeLastingState)
 			p.run("nodes n1 | start " + manifest + " | finish | keep app/a 1 | keep app/sub/x 2 | " + c.script + " | finish | reboot")
 			p.wantCheckpoints(c.want)
 		})
@@ -150,7 +151,7 @@ func TestKeepDataGivesDynamicChildrenTheNewTemplate(t *testing.T) {
 
 func TestResumeRestoresDynamicChildren(t *testing.T) {
 	const start = "start jobs strategy=simple_one_for_one template=:permanent max=0/5s"
-	p := newPlayer(t, format.Version)
+	p := newPlayer(t, beforeLastingState)
 	p.run("nodes n1 | " + start + ` | spawn jobs 1 | spawn jobs 2 | spawn jobs 3 | finish | keep jobs/child_1 one |
 		name jobs/child_1 main | halt jobs/child_2 | terminate jobs/child_3 | finish | resume jobs`)
 	p.wantOutcome(sup.CodeConflict)
@@ -209,7 +210,7 @@ func TestConditionalApply(t *testing.T) {
 }
 
 func TestEvictionOrder(t *testing.T) {
-	p := newPlayer(t, format.Version)
+	p := newPlayer(t, beforeLastingState)
 	p.run("nodes n1")
 	for _, n := range []string{"crashed1", "crashed2", "stopped"} {
 		p.run(fmt.Sprintf("start %s a max=0/5s | finish | keep %[1]s/a 1", n))
@@ -237,7 +238,7 @@ func TestEvictionOrder(t *testing.T) {
 }
 
 func TestShortJobsDoNotDisplaceACrashedSupervisor(t *testing.T) {
-	p := newPlayer(t, format.Version)
+	p := newPlayer(t, beforeLastingState)
 	p.run("nodes n1 | start app a max=0/5s | finish | keep app/a 1 | ended app/a error")
 	var jobs []Command
 	for i := range MaxStopped {
@@ -255,7 +256,7 @@ func TestDryRunWarnsAboutDiscardedCheckpoints(t *testing.T) {
 		"stop app":          "deletes 1 of its checkpoints",
 		"ended app/a error": "deletes 1 of its checkpoints", // the new manifest omits b
 	} {
-		p := newPlayer(t, format.Version)
+		p := newPlayer(t, beforeLastingState)
 		p.run("nodes n1 | start app a b max=0/5s | finish | keep app/a 1 | keep app/b 2 | " + script + " | finish")
 		got := strings.Join(p.s.CheckpointWarnings(&sup.Spec{Name: "app", Children: []sup.ChildSpec{{ID: "a"}}}), "\n")
 		if !strings.Contains(got, want) || want == "" && got != "" {

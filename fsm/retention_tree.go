@@ -25,15 +25,16 @@ func (tx *txn) treeStarting(mode startMode, manifest sup.Spec, spec *sup.Spec) {
 	if mode != startNew {
 		tx.retainOmittedKeys(t, spec)
 	}
-	for _, d := range t.discardedBy(mode, spec) {
+	for _, d := range tx.discardedBy(t, mode, spec) {
 		t.detached.take(d.Key)
 		t.shelved.put(d)
 	}
 }
 
 // discardedBy returns the checkpoints that a successful start with the children of spec deletes.
-func (t *tree) discardedBy(mode startMode, spec *sup.Spec) (discarded []*detachedCheckpoint) {
-	if mode == startKeep || t.detached.Len() == 0 {
+// From version 12 on, only a start of a new supervisor has any, and mayReplace ensures that they hold no state.
+func (s *State) discardedBy(t *tree, mode startMode, spec *sup.Spec) (discarded []*detachedCheckpoint) {
+	if mode == startKeep || mode == startApply && s.has(feature.LastingState) || t.detached.Len() == 0 {
 		return nil
 	}
 	stoppedByCrashes := t.Stopped != nil && t.Stopped.Exceeded
@@ -79,10 +80,11 @@ func (tx *txn) treeStarted(n sup.Name, outcome startOutcome) {
 		return
 	}
 	mode := t.startMode()
-	if mode == startApply && outcome != startSucceeded {
+	lasts := tx.has(feature.LastingState)
+	if mode == startApply && (outcome != startSucceeded || lasts) { // it may have shelved them before the upgrade
 		tx.unshelveUnclaimed(t)
 	}
-	if mode == startNew {
+	if mode == startNew && !lasts {
 		t.removed = removedKeys{}
 	}
 	switch {
@@ -165,7 +167,11 @@ func (tx *txn) treeStopped(rec *Supervisor, failedStart bool) {
 		return
 	}
 	// The stop has interrupted a start, so the data from before that start applies again.
-	if !t.inherits() {
+	switch {
+	case t.inherits():
+	case tx.has(feature.LastingState): // its children may have claimed retained state
+		t.detached.takeIf((*detachedCheckpoint).isTentative)
+	default:
 		t.detached = checkpointSet{}
 	}
 	for d := range t.shelved.All() {
@@ -182,10 +188,10 @@ func (tx *txn) treeStopped(rec *Supervisor, failedStart bool) {
 	tx.exemptKeys(t)
 }
 
-// exemptKeys exempts the keys of a stopped tree from eviction.
+// exemptKeys exempts the state of a stopped tree from eviction.
 func (tx *txn) exemptKeys(t *tree) {
 	if tx.has(feature.RetainedKeys) {
-		tx.retainOmittedKeys(t, new(t.retainedSpec()))
+		tx.retainOmitted(t)
 		t.HasKeys = tx.holdsKeys(t)
 	}
 }

@@ -30,7 +30,7 @@ func (s *State) CheckpointWarnings(spec *sup.Spec) []string {
 		mode, spec = startApply, &plan.spec
 	}
 	var warnings []string
-	lost := t.discardedBy(mode, s.expanded(spec))
+	lost := s.discardedBy(t, mode, s.expanded(spec))
 	if s.has(feature.RetainedKeys) {
 		// A checkpoint with a Record belongs to a key or to its sub-supervisor. Keys are retained, and get
 		// their own warning.
@@ -63,7 +63,7 @@ func (s *State) removedKeyWarnings(n sup.Name, old, next []sup.ChildSpec) (warni
 		switch template := c.Supervisor.ChildTemplate; {
 		case remains || template == nil || !s.hasKeysWithState(sub):
 		case s.has(feature.RetainedKeys):
-			warnings = append(warnings, templateID{sub, template.Behavior}.warning())
+			warnings = append(warnings, templateID{path: sub, behavior: template.Behavior}.warning())
 		default:
 			warnings = append(warnings, fmt.Sprintf(
 				"removing the supervisor %s deletes the saved state of its keys, which a rollback does not restore", sub))

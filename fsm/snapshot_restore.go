@@ -394,7 +394,7 @@ func (b *builder) addToTree(kind frameKind, body []byte) (err error) {
 		if err = decMode.Unmarshal(body, d); err != nil {
 			return err
 		}
-		if d.Record == nil || d.Record.Spec == nil {
+		if d.Record == nil && d.Kept == nil || d.Record != nil && d.Record.Spec == nil {
 			return fmt.Errorf("retained key %s has no spec", d.Key)
 		}
 		t.removed.put(d)

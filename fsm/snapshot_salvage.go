@@ -9,6 +9,7 @@ import (
 
 	"github.com/supnode/supnode/fsm/internal/ordered"
 	"github.com/supnode/supnode/internal/format"
+	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -143,6 +144,10 @@ func (s *State) salvageTree(sv *supervisor, descendants []*Child) (t *tree, drop
 	for _, c := range descendants {
 		if !returning[c.Key] {
 			dropped = append(dropped, c.Key)
+			generated := s.Supervisor(c.Key.Supervisor).isGenerated(c.Key.Child)
+			if c.Kept.isState() && c.isRetainable() && !generated && s.has(feature.LastingState) {
+				t.removed.put(&detachedCheckpoint{Key: c.Key, Kept: c.Kept.settled(), Behavior: c.Spec.Behavior})
+			}
 		} else if c.Kept != nil {
 			t.detached.put(&detachedCheckpoint{Key: c.Key, Kept: c.Kept, Record: t.detached.records[c.Key.Supervisor][c.Key.Child]})
 		}

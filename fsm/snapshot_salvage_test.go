@@ -59,7 +59,7 @@ func checkSalvage(t *scenario, s *State) {
 			switch kept, p := f.state.Checkpoint(c.Key); {
 			case p != nil:
 				t.Fatalf("Checkpoint(%s) failed after the salvage: %v; the losses are %q", c.Key, p, losses)
-			case !c.IsSupervisor() && !reflect.DeepEqual(kept, c.Kept):
+			case !c.IsSupervisor() && !reflect.DeepEqual(kept.settled(), c.Kept.settled()):
 				t.Fatalf("Checkpoint(%s) = %+v after the salvage, want %+v; the losses are %q",
 					c.Key, kept, c.Kept, losses)
 			}

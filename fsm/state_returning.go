@@ -17,11 +17,11 @@ func (s *State) returns(t *tree, mode startMode, rec *Supervisor, c *Child) bool
 		return mode == startResume || mode == startKeep
 	}
 	k := sup.Key{Supervisor: rec.Name, Child: c.ownSpec().ID}
-	isKey := rec.hasTemplate() && !k.Child.IsGenerated()
+	isKey := rec.isKey(k.Child)
 	holdsKeys := c.IsSupervisor() && t.detached.hasRecordsWithin(rec.Name.Sub(k.Child))
 	switch mode {
 	case startNested:
-		return isKey && s.hasState(t, k) || holdsKeys
+		return isKey && s.childHasState(t, rec, c) || holdsKeys
 	case startResume:
 		return true
 	case startKeep:
@@ -30,7 +30,7 @@ func (s *State) returns(t *tree, mode startMode, rec *Supervisor, c *Child) bool
 		}
 		return !c.Finished || holdsKeys
 	case startApply:
-		return rec.hasTemplate() && s.hasState(t, k)
+		return rec.hasTemplate() && s.childHasState(t, rec, c)
 	}
 	return false
 }
@@ -43,7 +43,13 @@ func (s *State) hasState(t *tree, k sup.Key) bool {
 	} else if d := t.detached.Get(k); d != nil {
 		kept = d.Kept
 	}
-	return kept != nil && (!kept.NoState || kept.Alarms != nil) || s.messages.inboxes.Get(k) != nil
+	return kept.isState() || s.messages.inboxes.Get(k) != nil
+}
+
+// childHasState is hasState for the child c of rec, and also counts the arguments of a key.
+func (s *State) childHasState(t *tree, rec *Supervisor, c *Child) bool {
+	k := sup.Key{Supervisor: rec.Name, Child: c.ownSpec().ID}
+	return s.hasState(t, k) || s.has(feature.LastingState) && rec.isKey(k.Child) && rec.hasOwnArgs(c)
 }
 
 // detachedRecord returns what a sub-supervisor needs to bring back its dynamic child c.

@@ -140,7 +140,7 @@ func (h *crashHistory) loop(c *Child, now time.Time) *crashStreak {
 	if c.LastExit == nil || c.LastExit.BeforeChange || c.isDown() || c.Status(h.state.clock) == sup.StatusPending {
 		return nil
 	}
-	if c.hasUndecodableArgs() { // its attempts to start are not crashes
+	if c.hasUndecodableArgs() || c.InitRetry != nil { // its attempts to start are not crashes, and its service reports them
 		return nil
 	}
 	var uptime time.Duration
