@@ -32,12 +32,19 @@ type stopSupervisor struct {
 	Supervisor sup.Name `path:"sup"`
 	param.Stopping
 	Reason   string `query:"reason" default:"shutdown" maxLength:"256" doc:"The reason to record in the event and the supervisor's status."`
-	KeepData bool   `query:"keep_data" doc:"Retain the checkpoints below a sub-supervisor that a manifest declares. Otherwise its stop deletes them."`
+	KeepData bool   `query:"keep_data" doc:"Before cluster version 12, retain the checkpoints below a sub-supervisor that a manifest declares. Later versions always retain them."`
 }
 
 type getSupervisor struct {
 	param.Reading
 	Supervisor sup.Name `path:"sup"`
+}
+
+type describeSupervisor struct {
+	param.Reading
+	Supervisor sup.Name `path:"sup"`
+	Brief      bool     `query:"brief" doc:"Omit the health, the progress, the retained state and the advice, whose cost grows with the number of children."`
+	StateOf    string   `query:"state_of" maxLength:"4096" doc:"A path below the supervisor, such as carts/alice. has_state then describes that path, which need not have a child."`
 }
 
 type created[T any] struct {
@@ -50,8 +57,9 @@ func (a *api) supervisorRoutes() {
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: "/v1/supervisors", OperationID: "start-supervisor",
 		Responses: refuses(changing, stopped, placing, sup.CodeDuplicateSupervisor, sup.CodeNameTaken,
-			sup.CodeStopPending), Summary: "Start a supervisor", Tags: tags,
-		Description:   "Returns when all initial children are running. If one fails to start, the supervisor is not created.",
+			sup.CodeConflict, sup.CodeStopPending), Summary: "Start a supervisor", Tags: tags,
+		Description: "Returns when all initial children are running. If one fails to start, the supervisor is not created. " +
+			"Without `keep_data`, the request is refused if it would delete the saved state of a stopped supervisor.",
 		DefaultStatus: http.StatusCreated,
 	}, a.startSupervisor)
 	register(a, huma.Operation{
@@ -74,8 +82,12 @@ func (a *api) supervisorRoutes() {
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: "/v1/supervisors/{sup}", OperationID: "get-supervisor",
 		Responses: refuses(asking, sup.CodeSupervisorNotFound), Summary: "Get a supervisor", Tags: tags,
-	}, func(ctx context.Context, in *getSupervisor) (*read[sup.Info], error) {
-		ans, err := a.read(ctx, in.Reading, backend.Query{Kind: backend.QuerySupervisor, Supervisor: in.Supervisor})
+	}, func(ctx context.Context, in *describeSupervisor) (*read[sup.Info], error) {
+		q := backend.Query{Kind: backend.QuerySupervisor, Supervisor: in.Supervisor, Brief: in.Brief}
+		if in.StateOf != "" {
+			q.StateAt = in.Supervisor + "/" + sup.Name(in.StateOf)
+		}
+		ans, err := a.read(ctx, in.Reading, q)
 		if err != nil {
 			return nil, err
 		}

@@ -1,12 +1,15 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"net/http"
+	"slices"
 
 	"github.com/supnode/supnode/internal/api/httpclient"
 	"github.com/supnode/supnode/internal/api/reqctx"
+	"github.com/supnode/supnode/internal/manifest/gospec"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -23,6 +26,9 @@ func (c *Client) StartChild(ctx context.Context, n supervisor.Name, spec supervi
 	if errs := spec.WithDefaults().Validate(); len(errs) > 0 { // the API would take an empty spec for template args
 		return "", supervisor.InvalidSpec(errs)
 	}
+	if err := gospec.CheckChild(&spec); err != nil {
+		return "", err
+	}
 	info, err := fetch[supervisor.ChildInfo](ctx, c, post("supervisors", string(n), "children").with(explicitChild(spec)))
 	return info.ID, err
 }
@@ -37,13 +43,19 @@ func (c *Client) StartChildArgs(ctx context.Context, n supervisor.Name, args []j
 func (c *Client) GetOrStartChild(ctx context.Context, k supervisor.Key, args []json.RawMessage) error {
 	if reqctx.IdempotencyKey(ctx) == "" { // a read needs no operator role and no commit
 		child, err := c.Child(ctx, k)
-		if child.Status == supervisor.StatusRunning || err != nil && httpclient.Passing(err) {
+		if child.Status == supervisor.StatusRunning && endsWith(child.Args, args) || err != nil && httpclient.Passing(err) {
 			return err
 		}
 	}
 	r := post(childPath(k, "activate")...).with(argsBody{args})
 	r.repeatable = true
 	return c.do(ctx, r)
+}
+
+// endsWith reports whether a child has args as its last arguments. Otherwise it may have to take them.
+func endsWith(all, args []json.RawMessage) bool {
+	last := all[max(len(all)-len(args), 0):]
+	return slices.EqualFunc(last, args, func(a, b json.RawMessage) bool { return bytes.Equal(a, b) })
 }
 
 // TerminateChild implements [supervisor.Handle.TerminateChild].

@@ -2,12 +2,14 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 
 	"github.com/supnode/supnode/internal/api/httpclient"
 	"github.com/supnode/supnode/internal/api/reqctx"
+	"github.com/supnode/supnode/internal/manifest/gospec"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -16,6 +18,9 @@ type changeList struct{ Changes []supervisor.Change }
 // StartSupervisor implements [supervisor.Start]. The node that receives the request becomes the
 // supervisor's home.
 func (c *Client) StartSupervisor(ctx context.Context, s supervisor.Spec) (supervisor.Name, error) {
+	if err := gospec.Check(&s); err != nil {
+		return "", err
+	}
 	info, err := fetch[supervisor.Info](ctx, c, post("supervisors").with(explicit(s)).flag("keep_data", reqctx.KeepData(ctx)))
 	return info.Name, err
 }
@@ -42,6 +47,9 @@ type ApplyOptions struct {
 
 // ApplyWith is like ApplyManifest, with the options of `supnode apply`.
 func (c *Client) ApplyWith(ctx context.Context, s supervisor.Spec, o ApplyOptions) ([]supervisor.Change, error) {
+	if err := gospec.Check(&s); err != nil {
+		return nil, err
+	}
 	r := put("supervisors", string(s.Name)).with(explicit(s))
 	r.ifMatch = o.IfMatch
 	r = r.flag("keep_images", o.KeepImages)
@@ -52,14 +60,19 @@ func (c *Client) ApplyWith(ctx context.Context, s supervisor.Spec, o ApplyOption
 	return list.Changes, err
 }
 
-// StopSupervisor implements [supervisor.Handle.Stop]. Called directly, it deletes the state of a
-// sub-supervisor, as `supnode sup stop` does.
+// StopSupervisor implements [supervisor.Handle.Stop].
 func (c *Client) StopSupervisor(ctx context.Context, n supervisor.Name, reason string) error {
 	return c.do(ctx, del("supervisors", string(n)).param("reason", reason).flag("keep_data", reqctx.KeepData(ctx)).stopping(ctx))
 }
 
 // Supervisor implements [supervisor.Handle.Stats].
 func (c *Client) Supervisor(ctx context.Context, n supervisor.Name) (supervisor.Info, error) {
+	if reqctx.BriefInfo(ctx) {
+		info, err := fetch[supervisor.Info](ctx, c, get("supervisors", string(n)).flag("brief", true))
+		if !errors.As(err, new(*supervisor.InvalidSpecError)) { // a node of release 0.12 refuses the parameter
+			return info, err
+		}
+	}
 	return fetch[supervisor.Info](ctx, c, get("supervisors", string(n)))
 }
 
@@ -102,6 +115,7 @@ func (c *Client) Export(ctx context.Context, n supervisor.Name, revision uint64)
 	if len(unknown) > 0 && !reqctx.PartialManifest(ctx) {
 		return supervisor.Export{}, httpclient.NeedsNewerClient(n, unknown[0])
 	}
+	gospec.MarkExplicit(&export.Manifest)
 	export.ETag = strings.Trim(answer.Header.Get("ETag"), `"`)
 	return export, nil
 }

@@ -29,7 +29,8 @@ func (n *Node) Checkpoint(ctx context.Context, child sup.Ref) (state []byte, fou
 }
 
 // PutCheckpoint replaces the state that a child's next incarnation restores, or deletes it if state
-// is nil. It returns when the change is committed.
+// is nil. It returns when the change is committed. A running actor can save nothing from then on, and restarts
+// without counting as crashed. A command keeps running.
 func (n *Node) PutCheckpoint(ctx context.Context, child sup.Ref, state []byte) error {
 	return n.checkpoints.Save(ctx, fsm.Checkpoint{Key: sup.KeyOf(child.Key()), State: state, Forget: state == nil})
 }

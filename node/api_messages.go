@@ -236,6 +236,12 @@ func (n adapter) Once(
 // GetOrStartChild implements [supervisor.Handle.GetOrStart].
 func (n *Node) GetOrStartChild(ctx context.Context, k sup.Key, args []json.RawMessage) error {
 	running := func(stale bool) bool {
+		if len(args) > 0 {
+			place, _, err := adapter{n}.ReadPlace(ctx, k, stale)
+			if !errors.As(err, new(*sup.NotAnActorError)) {
+				return err == nil && place.Status == sup.StatusRunning && !place.TakesArgs
+			}
+		}
 		child, _, err := adapter{n}.Child(ctx, k, "", stale)
 		return err == nil && child.Status == sup.StatusRunning
 	}
@@ -279,7 +285,7 @@ func (n *Node) activate(ctx context.Context, cmd *fsm.Activate, key string) (ind
 // subtreeMayReturn reports whether the supervisor of k is restarting, or is stopping and may then restart.
 // A stop counts only until stopDeadline.
 func (n *Node) subtreeMayReturn(ctx context.Context, k sup.Key, stopDeadline time.Time) bool {
-	a, err := n.read(ctx, backend.Query{Kind: backend.QuerySupervisor, Supervisor: k.Supervisor})
+	a, err := n.read(ctx, backend.Query{Kind: backend.QuerySupervisor, Supervisor: k.Supervisor, Brief: true})
 	if err == nil && a.Supervisor.Status == sup.StatusStopping {
 		return !isCalledFrom(ctx, k.Supervisor) && time.Now().Before(stopDeadline)
 	}
@@ -301,7 +307,7 @@ func lacksSupervisor(err error) bool {
 
 // submitActivation retries while the child is stopping or its supervisor is starting.
 func (n *Node) submitActivation(ctx context.Context, cmd *fsm.Activate, key string) (index uint64, err error) {
-	err = request.RetryBusy(ctx, func() error {
+	err = n.activations.Do(ctx, func() error {
 		outcome, err := n.do(ctx, fsm.Command{Activate: cmd}, key)
 		index = outcome.Index
 		return err

@@ -5,6 +5,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/api/backend"
+	"github.com/supnode/supnode/internal/manifest/gospec"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -31,6 +32,9 @@ func (n *Node) ApplyIfMatch(ctx context.Context, s sup.Spec, etag string) ([]sup
 	if etag == "" {
 		return nil, sup.InvalidSpec([]sup.FieldError{{Location: "etag", Message: "must not be empty"}})
 	}
+	if err := gospec.Check(&s); err != nil {
+		return nil, err
+	}
 	n.warn(ctx, s)
 	apply := &fsm.ApplyManifest{Spec: s, Home: n.cfg.Name, IfMatch: etag}
 	o, err := n.do(ctx, fsm.Command{ApplyManifest: apply}, idempotencyKey(ctx))
@@ -49,7 +53,9 @@ func (n *Node) Export(ctx context.Context, s sup.Name, revision uint64) (sup.Exp
 	if err != nil {
 		return sup.Export{}, err
 	}
-	return a.Export()
+	export, err := a.Export()
+	gospec.MarkExplicit(&export.Manifest)
+	return export, err
 }
 
 // RollingRestart implements [supervisor.Handle.RollingRestart].

@@ -10,6 +10,7 @@ import (
 	"github.com/supnode/supnode/internal/actors/argcheck"
 	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/api/reqctx"
+	"github.com/supnode/supnode/internal/manifest/gospec"
 	"github.com/supnode/supnode/internal/manifest/warning"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -18,6 +19,9 @@ import (
 func (n *Node) StartSupervisor(ctx context.Context, s sup.Spec) (sup.Name, error) {
 	if s.Name == "" {
 		s.Name = backend.MadeName(idempotencyKey(ctx))
+	}
+	if err := gospec.Check(&s); err != nil {
+		return s.Name, err
 	}
 	n.warn(ctx, s)
 	start := &fsm.StartSupervisor{Spec: s, Home: n.cfg.Name, KeepData: reqctx.KeepData(ctx)}
@@ -53,13 +57,15 @@ func (n *Node) logWarnings(s sup.Spec, more []warning.Warning) {
 // ApplyManifest implements supervisor.Cluster. It updates a supervisor to match s and returns the
 // changes. A missing or stopped supervisor is created with this node as its home.
 func (n *Node) ApplyManifest(ctx context.Context, s sup.Spec) ([]sup.Change, error) {
+	if err := gospec.Check(&s); err != nil {
+		return nil, err
+	}
 	n.warn(ctx, s)
 	o, err := n.do(ctx, fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: s, Home: n.cfg.Name}}, idempotencyKey(ctx))
 	return o.Changes, err
 }
 
-// StopSupervisor implements supervisor.Cluster. Unlike [supervisor.Handle.Stop], it deletes the state of a
-// sub-supervisor.
+// StopSupervisor implements supervisor.Cluster.
 func (n *Node) StopSupervisor(ctx context.Context, s sup.Name, reason string) error {
 	reason = cmp.Or(reason, sup.ReasonShutdown)
 	stop := &fsm.StopSupervisor{Name: s, Reason: reason, Now: reqctx.AtOnce(ctx), KeepData: reqctx.KeepData(ctx)}
@@ -69,6 +75,9 @@ func (n *Node) StopSupervisor(ctx context.Context, s sup.Name, reason string) er
 
 // StartChild implements supervisor.Cluster.
 func (n *Node) StartChild(ctx context.Context, s sup.Name, c sup.ChildSpec) (sup.ChildID, error) {
+	if err := gospec.CheckChild(&c); err != nil {
+		return "", err
+	}
 	o, err := n.do(ctx, fsm.Command{StartChild: &fsm.StartChild{Supervisor: s, Spec: &c}}, idempotencyKey(ctx))
 	return o.Child, err
 }
@@ -103,7 +112,7 @@ func (n *Node) StopChild(ctx context.Context, k sup.Key) error {
 
 // Supervisor implements supervisor.Cluster.
 func (n *Node) Supervisor(ctx context.Context, s sup.Name) (sup.Info, error) {
-	a, err := n.read(ctx, backend.Query{Kind: backend.QuerySupervisor, Supervisor: s})
+	a, err := n.read(ctx, backend.Query{Kind: backend.QuerySupervisor, Supervisor: s, Brief: reqctx.BriefInfo(ctx)})
 	if err != nil {
 		return sup.Info{}, err
 	}

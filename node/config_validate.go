@@ -17,6 +17,7 @@ import (
 	"github.com/supnode/supnode/internal/container/podman"
 	"github.com/supnode/supnode/internal/datadir/identity"
 	"github.com/supnode/supnode/internal/datadir/store"
+	"github.com/supnode/supnode/internal/manifest/gospec"
 	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/node/internal/consensus/bootstrap"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
@@ -167,7 +168,7 @@ func (v *validation) rest() {
 	v.containers()
 	v.volumes()
 	for i, m := range v.Manifests {
-		for _, e := range m.WithDefaults().Validate() {
+		for _, e := range append(m.WithDefaults().Validate(), gospec.Errors("", &m)...) {
 			v.wrong(fmt.Sprintf("supervisors[%d].%s", i, e.Location), "%s", e.Message)
 		}
 	}

@@ -72,8 +72,13 @@ func (s *server) query(state *fsm.State, q backend.Query, leader sup.NodeName) (
 	}
 	switch q.Kind {
 	case backend.QuerySupervisor:
-		info, _ := state.Info(q.Supervisor)
-		a.Supervisor = new(s.node.uptime(info))
+		if !q.Brief {
+			info, _ := state.Info(q.Supervisor)
+			a.Supervisor = new(s.node.uptime(info))
+		}
+		if q.StateAt != "" {
+			a.Supervisor.HasState = state.HasStateAt(q.StateAt)
+		}
 		if q.Request != nil {
 			a.Wait = new(state.RequestWait(q.Supervisor, *q.Request))
 		}

@@ -49,7 +49,7 @@ func (n *Node) execute(ctx context.Context, cmd fsm.Command, key string, committ
 	cmd.Request = req
 	reply, err := n.submit(ctx, request.Envelope{Command: cmd, Committed: committed})
 	for _, w := range reply.Warnings { // Go callers get no response to carry them
-		n.notices().Warn("keys have outlived their supervisor", "warning", w)
+		n.notices().Warn("saved state has outlived its child", "warning", w)
 	}
 	switch {
 	case err == nil && reply.Problem != nil:

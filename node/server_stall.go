@@ -22,6 +22,7 @@ func (s *server) watchStall(ctx context.Context) {
 		}
 		if s.stalled.Swap(stalled) != stalled {
 			n.events.Wake()
+			n.childChanges.WakeAll()
 		}
 	}
 }

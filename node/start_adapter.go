@@ -8,7 +8,6 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/api/backend"
-	"github.com/supnode/supnode/node/internal/actors/locator"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/node/internal/service"
@@ -73,14 +72,6 @@ func (a adapter) Record(ctx context.Context, d fsm.Delivered) (*fsm.Outcome, err
 	// The outcome must be recorded even if the client's token has been revoked meanwhile.
 	r, err := a.atLeader.delivered.Call(rpc.SameClient(ctx, context.Background()), d)
 	return r.Outcome, err
-}
-
-func (a adapter) ReadPlace(ctx context.Context, k sup.Key, stale bool) (locator.Place, uint64, error) {
-	r, err := a.read(ctx, backend.Query{Kind: backend.QueryPlace, Supervisor: k.Supervisor, Child: k.Child, Stale: stale})
-	if err != nil {
-		return locator.Place{}, 0, err
-	}
-	return locator.Place(*r.Place), r.Index, nil
 }
 
 func (a adapter) HasLeader() bool { return a.router.LeaderName() != "" }

@@ -80,7 +80,7 @@ func TestLogOfGivingUpBlamesNoUnrelatedCrash(t *testing.T) {
 	expect.NoError(t, err)
 	defer n.Close()
 	sub := supervisor.ChildSpec{ID: "sub", Supervisor: &supervisor.Spec{Children: counters("a")}}
-	h, err := supervisor.Ensure(ctx, n, supervisor.Options{Name: "brief", Intensity: &supervisor.Intensity{}, Children: []supervisor.ChildSpec{sub}})
+	h, err := supervisor.Ensure(ctx, n, supervisor.Options{Name: "brief", Intensity: supervisor.NoRestarts, Children: []supervisor.ChildSpec{sub}})
 	expect.NoError(t, err)
 	_, _ = countUp.Call(ctx, n.Ref("brief/sub", "a"), 0) // it panics
 	_, err = countUp.Call(bounded(t, await.Timeout), n.Ref("brief/sub", "a"), 1)

@@ -48,7 +48,7 @@ func wantCount(t *testing.T, n *node.Node, want int) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	_, err := supervisor.Ensure(ctx, n, supervisor.Options{
-		Name: "app", Intensity: &supervisor.Intensity{}, Children: []supervisor.ChildSpec{{ID: "runs", Behavior: "counter"}},
+		Name: "app", Intensity: supervisor.NoRestarts, Children: []supervisor.ChildSpec{{ID: "runs", Behavior: "counter"}},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -181,7 +181,7 @@ func counters(ids ...supervisor.ChildID) (children []supervisor.ChildSpec) {
 
 // nestedCounters returns a supervisor whose only child is a supervisor of counters. Neither allows a restart.
 func nestedCounters(ids ...supervisor.ChildID) supervisor.Options {
-	sub := &supervisor.Spec{Intensity: &supervisor.Intensity{}, Children: counters(ids...)}
+	sub := &supervisor.Spec{Intensity: supervisor.NoRestarts, Children: counters(ids...)}
 	return supervisor.Options{Name: "app", Intensity: sub.Intensity, Children: []supervisor.ChildSpec{{ID: "sub", Supervisor: sub}}}
 }
 

@@ -64,8 +64,8 @@ type Child struct {
 // start, the others are stopped, the supervisor is removed, and that child's error is returned
 // (S12). The node logs o.Warnings.
 //
-// Start asks for a new supervisor, so it deletes the saved state of a stopped one with the same name.
-// [Ensure] keeps that state.
+// Start asks for a new supervisor. If that would delete the saved state of a stopped one with the same name,
+// the error is a *ConflictError. [Ensure] keeps the state, and [Handle.Purge] deletes it.
 func Start(ctx context.Context, at Cluster, o Options) (*Handle, error) {
 	name, err := at.StartSupervisor(ctx, o)
 	if err != nil {
@@ -80,18 +80,17 @@ func Start(ctx context.Context, at Cluster, o Options) (*Handle, error) {
 // (S37). A sub-supervisor is named by its path, such as "pool/db". If there is no such supervisor,
 // the error is a *SupervisorNotFoundError.
 func Find(ctx context.Context, at Cluster, name Name) (*Handle, error) {
-	if _, err := at.Supervisor(ctx, name); err != nil {
+	if _, err := at.Supervisor(reqctx.WithBriefInfo(ctx), name); err != nil {
 		return nil, err
 	}
 	return newHandle(at, name), nil
 }
 
 // Apply updates the supervisor to match o and returns the changes. It starts new children, stops
-// removed ones and restarts changed ones. o.Name may be empty. The keys of a removed sub-supervisor are
-// retained; see [RetainedKeys].
+// removed ones and restarts changed ones. o.Name may be empty. The state of removed children is
+// retained; see [RetainedKeys] and [RetainedCheckpoints].
 //
-// A stopped supervisor is started. It keeps its keys that have state, and the checkpoints of the children
-// that o declares, unless it had stopped by auto-shutdown.
+// A stopped supervisor is started, with its saved state and with its keys that have any.
 func (h *Handle) Apply(ctx context.Context, o Options) ([]Change, error) {
 	if err := h.setName(&o); err != nil {
 		return nil, err
@@ -129,7 +128,7 @@ func (h *Handle) StartChildArgs(ctx context.Context, args ...any) (Ref, error) {
 }
 
 // TerminateChild stops a child and removes it, whatever state it is in; it returns once the child is gone (S32).
-// It deletes all saved state at the child's path, including the retained keys of a removed sub-supervisor.
+// It deletes all saved state at the child's path, including what is retained of children that were removed.
 func (h *Handle) TerminateChild(ctx context.Context, id ChildID) error {
 	return h.at.TerminateChild(ctx, Key{Supervisor: h.name, Child: id})
 }
@@ -177,7 +176,7 @@ func (h *Handle) Stats(ctx context.Context) (Info, error) { return h.at.Supervis
 
 // IsRunning reports whether the supervisor exists and is starting or running.
 func (h *Handle) IsRunning(ctx context.Context) (bool, error) {
-	i, err := h.at.Supervisor(ctx, h.name)
+	i, err := h.at.Supervisor(reqctx.WithBriefInfo(ctx), h.name)
 	if none := (*SupervisorNotFoundError)(nil); errors.As(err, &none) {
 		return false, nil
 	}
@@ -188,10 +187,9 @@ func (h *Handle) IsRunning(ctx context.Context) (bool, error) {
 // reason is recorded, truncated to 1024 bytes, and defaults to ReasonShutdown. If the supervisor
 // has already stopped, the error is a *SupervisorStoppedError or *MaxRestartsExceededError.
 //
-// A top-level supervisor keeps its saved state. A sub-supervisor is removed from its parent. If a manifest
-// declares it, its state is retained for the next [Handle.Apply]; if it was added with [Handle.StartChild],
-// its state is deleted. [Handle.StopChild] of the parent stops either kind and keeps it. Before
-// cluster version 8, Stop deletes the state of both kinds.
+// A stop deletes no saved state. A sub-supervisor is removed from its parent, and its state is retained until it is
+// applied or added again. [Handle.StopChild] of the parent stops it without removing it. Before cluster
+// version 12, Stop deletes the state of a sub-supervisor that was added with [Handle.StartChild].
 func (h *Handle) Stop(ctx context.Context, reason string) error {
 	if _, nested := h.name.Parent(); nested {
 		if err := h.at.StopSupervisor(reqctx.WithKeepData(ctx), h.name, reason); !needsUpgrade(err) {

@@ -31,7 +31,7 @@ func Ensure(ctx context.Context, at Cluster, o Options) (*Handle, error) {
 	ctx = reqctx.WithIdempotencyKey(ctx, "") // it makes several requests, and is idempotent itself
 	h := newHandle(at, o.Name)
 	err := poll.Until(ctx, func() (bool, error) {
-		info, err := h.Stats(ctx)
+		info, err := h.Stats(reqctx.WithBriefInfo(ctx))
 		switch {
 		case errors.As(err, new(*SupervisorNotFoundError)):
 			_, err = at.StartSupervisor(ctx, o)
@@ -115,7 +115,8 @@ func newHandle(at Cluster, name Name) *Handle {
 
 // GetOrStart returns the child with the given ID once it is running. A missing child is created
 // from the template of a simple_one_for_one supervisor, with args appended to the template's.
-// Concurrent calls on any nodes create one child; args are ignored if it exists. A passive child
+// Concurrent calls on any nodes create one child. If it exists, args are ignored, except that an actor which
+// has none of its own, such as one created by Ref.OrStart, restarts with them and its state. A passive child
 // is activated, but a manually stopped child yields a *NotRunningError.
 //
 // The ref stays valid while the child is passive, so it can be cached. GetOrStart is safe to repeat,

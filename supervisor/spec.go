@@ -75,13 +75,20 @@ const (
 
 // Intensity bounds restarts: at most MaxRestarts within any window of length Within (S15).
 //
-// A zero MaxRestarts is not replaced by the default, so Intensity{Within: …} alone allows no restart: the
-// supervisor gives up at the first crash. Set both fields, or leave Spec.Intensity nil for [DefaultIntensity].
+// Leave Spec.Intensity nil for [DefaultIntensity], or use [NoRestarts] to give up at the first crash. Otherwise
+// set MaxRestarts. Only with ExceededWait does its zero select the default, as that of Within always does.
 type Intensity struct {
 	MaxRestarts int      `json:"max_restarts" required:"false" doc:"Maximum number of restarts in the window. Default: 3." cbor:"1,keyasint"`
 	Within      Duration `json:"within" required:"false" doc:"Length of the window in which restarts are counted. Default: 5s." cbor:"2,keyasint"`
 	Exceeded    Exceeded `json:"exceeded,omitempty" enum:"stop,wait" doc:"Action when the limit is exceeded: stop (the default) stops the supervisor; wait delays the restart until the window allows it." cbor:"3,keyasint,omitempty" since:"2"`
+
+	// Explicit tells a MaxRestarts of zero from an omitted one. Decoding and exporting set it, and WithDefaults
+	// clears it, because it is not stored.
+	Explicit bool `json:"-" cbor:"-"`
 }
+
+// NoRestarts is the intensity of a supervisor that gives up at the first crash.
+var NoRestarts = &Intensity{Explicit: true}
 
 // SetDefaults resets i to DefaultIntensity.
 func (i *Intensity) SetDefaults() { *i = DefaultIntensity }
@@ -99,9 +106,10 @@ func (i *Intensity) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// Named is called by decoders after they have set the fields present in the input. It rejects an
-// explicit zero, which would be mistaken for the default, by returning the field and a message.
+// Named is called by decoders after they have set the fields present in the input. It rejects a
+// window of zero, which would be mistaken for the default, by returning the field and a message.
 func (i *Intensity) Named() (field, wrong string) {
+	i.Explicit = i.MaxRestarts == 0
 	if i.Within == 0 {
 		return "within", `"0s" is not allowed; use a positive duration, such as "5s"`
 	}

@@ -49,7 +49,7 @@ func install[A any](t *testing.T, c *supnodetest.Cluster, names ...supervisor.No
 func consumerTree(strategies []supervisor.Strategy, args any) (o supervisor.Options, inner supervisor.Name) {
 	last := supervisor.ChildSpec{ID: "orders", Behavior: "consumer", Count: new(2), Args: supervisor.Args(args)}
 	for _, strategy := range slices.Backward(strategies) {
-		o = supervisor.Options{Strategy: strategy, Intensity: &supervisor.Intensity{Within: supervisor.Of(time.Hour)},
+		o = supervisor.Options{Strategy: strategy, Intensity: supervisor.NoRestarts,
 			Children: []supervisor.ChildSpec{{ID: "other", Behavior: "other"}, last}}
 		last = supervisor.ChildSpec{ID: "sub", Supervisor: new(o)}
 	}

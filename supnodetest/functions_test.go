@@ -223,7 +223,7 @@ func TestWaitBlamesNoUnrelatedCrash(t *testing.T) {
 		supnodetest.VirtualTime(t, func(t *testing.T) {
 			c := supnodetest.Start(t, 1, supnodetest.Behaviors(endingFunc()))
 			app, err := supervisor.Ensure(t.Context(), c.Node("n1"), supervisor.Options{
-				Name: "app", Intensity: &supervisor.Intensity{},
+				Name: "app", Intensity: supervisor.NoRestarts,
 				Children: []supervisor.ChildSpec{crashing, {ID: "main", Behavior: "job", Args: supervisor.Args(ending{After: 10 * time.Second})}},
 			})
 			check(t, err)

@@ -36,3 +36,26 @@ func TestEverySubscriptionOfAnAgentGetsItsEvents(t *testing.T) {
 		}
 	})
 }
+
+func TestCallbackMayEndItsOwnSubscription(t *testing.T) {
+	t.Parallel()
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		c := supnodetest.Start(t, 1)
+		type subscribe = func(func(supervisor.Event)) (stop func())
+		for name, subscribe := range map[supervisor.Name]subscribe{"node": c.Node("n1").OnLifecycleEvent, "client": c.Client().OnLifecycleEvent} {
+			stops, calls := make(chan func(), 1), 0
+			stop := subscribe(func(supervisor.Event) {
+				calls++
+				(<-stops)()
+			})
+			stops <- stop
+			_, err := supervisor.Start(t.Context(), c.Node("n1"), supervisor.Options{Name: name})
+			expect.NoError(t, err)
+			c.Wait("the callback", func() bool { return len(stops) == 0 })
+			stop() // it waits for the callback
+			if calls != 1 {
+				t.Errorf("the callback of the %s ran %d times, want 1", name, calls)
+			}
+		}
+	})
+}

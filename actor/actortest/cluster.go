@@ -12,6 +12,7 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/internal/actors/actorhost"
+	"github.com/supnode/supnode/internal/manifest/gospec"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -136,7 +137,7 @@ func (f *Cluster) StartSupervisor(_ context.Context, s supervisor.Spec) (supervi
 	if s.Name == "" {
 		s.Name = supervisor.Name(fmt.Sprint("sup-", len(f.pools)+1))
 	}
-	if wrong := s.Validate(); len(wrong) > 0 {
+	if wrong := append(s.Validate(), gospec.Errors("", &s)...); len(wrong) > 0 {
 		return "", supervisor.InvalidSpec(wrong)
 	}
 	if p, err := f.find(s.Name); err == nil {
@@ -168,7 +169,7 @@ func (f *Cluster) ApplyManifest(ctx context.Context, s supervisor.Spec) ([]super
 		return s.WithDefaults().Creation(), err
 	}
 	defer f.mu.Unlock()
-	if wrong := s.Validate(); len(wrong) > 0 {
+	if wrong := append(s.Validate(), gospec.Errors("", &s)...); len(wrong) > 0 {
 		return nil, supervisor.InvalidSpec(wrong)
 	}
 	s = s.WithDefaults()
@@ -214,7 +215,7 @@ func (f *Cluster) StartChild(_ context.Context, n supervisor.Name, c supervisor.
 	if err != nil {
 		return "", err
 	}
-	switch wrong := c.Validate(); {
+	switch wrong := append(c.Validate(), gospec.Errors("supervisor.", c.Supervisor)...); {
 	case p.spec.Strategy == supervisor.SimpleOneForOne:
 		return "", wrongStrategy(p)
 	case len(wrong) > 0:

@@ -327,10 +327,16 @@ var (
 		Remedy: "keep less state", OwnRemedy: true,
 	})
 	RetainedKeys = declare(Kind{
-		Name: "retained_keys", Severity: Warning, Title: "Too many keys are retained",
-		Meaning: "The [keys of stopped and removed supervisors](../reference/saved-state.md#removed-supervisors), which are never " +
-			"evicted, exceed `retained_bytes` or belong to more than 1,000 stopped supervisors.",
+		Name: "retained_keys", Severity: Warning, Title: "Too much saved state is retained",
+		Meaning: "The [state of stopped supervisors and removed children](../reference/saved-state.md#retained-state), which is never " +
+			"evicted, exceeds `retained_bytes` or belongs to more than 1,000 stopped supervisors.",
 		Remedy: "delete what you no longer need with `supnode rm`, or raise `retained_bytes`", OwnRemedy: true,
+	})
+	UnreadableState = declare(Kind{
+		Name: "unreadable_state", Severity: Warning, Title: "The program on SUBJECT cannot read saved state",
+		Meaning: "A node has [refused the checkpoint or the arguments](../guides/durable-actors.md#change-the-state-type) of an actor, " +
+			"which now depends on the nodes that started earlier. It will stop when the last of them gets the same program.",
+		Remedy: "stop the release, and run the previous or a corrected program on SUBJECT; its log has the reason",
 	})
 	Alarm = declare(Kind{
 		Name: "alarm", Severity: Warning, Title: "An alarm or message of SUBJECT is failing",

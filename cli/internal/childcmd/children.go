@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,7 +23,7 @@ import (
 const timeoutGrace = 500 * time.Millisecond
 
 func (c *command) children() *cobra.Command {
-	now := false
+	now, yes := false, false
 	show := &cobra.Command{
 		Use: "show SUP CHILD", Short: "Show a child's status, spec and last exit", Args: session.Takes("SUP", "CHILD"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -30,9 +32,14 @@ func (c *command) children() *cobra.Command {
 	}
 	terminate := &cobra.Command{
 		Use: "terminate SUP CHILD", Short: "Stop a child and delete its spec, names and checkpoint", Args: session.Takes("SUP", "CHILD"),
-		Long: "Stop a child and delete its spec, names and checkpoint. This also deletes the keys that are\n" +
+		Long: "Stop a child and delete its spec, names and checkpoint. This also deletes the state that is\n" +
 			"retained at its path, even if an apply has already removed the child.",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if !yes && cmd.CalledAs() != "terminate" { // that name says what it does, but rm is easily taken for a stop
+				if err := c.refuseIfStateful(cmd.Context(), session.ChildKey(args[0], args[1])); err != nil {
+					return err
+				}
+			}
 			return c.terminateChild(session.AtOnce(cmd.Context(), now), args[0], args[1])
 		},
 	}
@@ -73,6 +80,7 @@ func (c *command) children() *cobra.Command {
 	for _, cmd := range []*cobra.Command{terminate, restart, stop} {
 		session.AddNowFlag(cmd, &now)
 	}
+	session.AddYesFlag(terminate, &yes)
 	list, signal := c.listChildren(), c.signalChild()
 	stop.Long = stop.Short + ".\nFor a replica set, stop all replicas."
 	restart.Long = restart.Short + ".\nA replica set is restarted a few replicas at a time, unless it is stopped or --now is given."
@@ -90,6 +98,20 @@ func (c *command) children() *cobra.Command {
 	group := session.Group("children", "Manage children", append(all, c.checkpoints(), c.alarms())...)
 	group.Long = "Manage children.\nThe everyday commands are at the top level: ps, show, logs, stop, restart and rm."
 	return group
+}
+
+// refuseIfStateful asks for a confirmation if there is saved state at or below the path k.
+func (c *command) refuseIfStateful(ctx context.Context, k supervisor.Key) error {
+	top, below, _ := strings.Cut(k.String(), "/")
+	var info supervisor.Info
+	err := c.Get(ctx, &info, url.Values{"brief": {"true"}, "state_of": {below}}, "v1", "supervisors", top)
+	switch {
+	case session.FailedWith(err, supervisor.CodeSupervisorNotFound, supervisor.CodeInvalidSpec): // the latter from release 0.12
+		return nil
+	case err == nil && info.HasState:
+		return session.UnconfirmedDeletion(k)
+	}
+	return err
 }
 
 func (c *command) terminateChild(ctx context.Context, sup, id string) error {

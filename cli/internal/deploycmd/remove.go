@@ -14,17 +14,20 @@ import (
 
 // Remove returns the form of rm that deletes a supervisor.
 func Remove(s *session.Session) *cobra.Command {
-	var force bool
+	var force, yes bool
 	cmd := &cobra.Command{
 		Use: "rm SUP", Args: session.Takes("SUP"),
 		Long: "Delete a stopped supervisor with its checkpoints and history. Its volumes and the secrets that\nyou stored are kept.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, name := cmd.Context(), supervisor.Name(args[0])
 			info, err := session.Fetch(ctx, s, session.With((*api.Client).Supervisor, name))
-			if err == nil && info.Status != supervisor.StatusStopped {
-				if !force {
-					return fmt.Errorf("cannot remove %s: it is %s; run supnode stop %[1]s first, or pass --force", name, info.Status)
-				}
+			runs := err == nil && info.Status != supervisor.StatusStopped
+			switch {
+			case runs && !force:
+				return fmt.Errorf("cannot remove %s: it is %s; run supnode stop %[1]s first, or pass --force", name, info.Status)
+			case info.HasState && !yes:
+				return session.UnconfirmedDeletion(name)
+			case runs:
 				_, err = session.Fetch(ctx, s, stopSupervisor(s, args[0], ""))
 			}
 			if err == nil || session.FailedWith(err, supervisor.CodeSupervisorNotFound) { // a failed first apply leaves records
@@ -43,6 +46,7 @@ func Remove(s *session.Session) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "stop the supervisor first if it is running")
+	session.AddYesFlag(cmd, &yes)
 	s.AddClientFlags(cmd)
 	return cmd
 }

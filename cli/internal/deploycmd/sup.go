@@ -19,7 +19,6 @@ import (
 	"github.com/supnode/supnode/cli/internal/upload"
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/internal/api/httpclient"
-	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -70,11 +69,9 @@ func (c *command) sup() *cobra.Command {
 	stop := &cobra.Command{
 		Use: "stop SUP", Short: "Stop a supervisor and its children, in reverse start order", Args: session.Takes("SUP"),
 		Long: "Stop a supervisor and all its children, and release their names. Temporary children are deleted.\n" +
-			"The other specs and their checkpoints are retained for \"restart\" until you run \"rm\",\n" +
-			"create a new supervisor with the same name, or the retained_bytes limit evicts them.\n" +
-			"A supervisor whose keys have saved state is never evicted.\n" +
-			"Before \"cluster upgrade\" to version 3, stopping deletes all specs and checkpoints.\n\n" +
-			"\"stop PARENT/CHILD\" keeps a nested supervisor and its checkpoints; \"sup stop\" deletes both.",
+			"The other specs and their checkpoints are retained for \"restart\" until you run \"rm\".\n" +
+			"Only a supervisor without saved state can be replaced by a new one, or evicted.\n\n" +
+			"\"stop PARENT/CHILD\" keeps a nested supervisor; \"sup stop\" removes it, and retains its state.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return session.Display(session.AtOnce(cmd.Context(), now), c.Session,
 				stopSupervisor(c.Session, args[0], reason), c.printSupervisor)
@@ -170,22 +167,13 @@ func (c *command) describeSupervisor(ans httpclient.Answer, failed string) error
 		{"stop order", string(s.StopOrder)},
 		{"rules", describe.When(s.Compose, "Compose project")},
 		{"backups", backupPolicies(s.Backups)},
-		{"retained keys", retainedKeys(s.RetainedKeys)},
+		{"retained keys", describe.RetainedKeys(s.RetainedKeys)},
+		{"retained state", describe.RetainedCheckpoints(s.RetainedCheckpoints)},
 		{"auto shutdown", string(s.AutoShutdown)},
 		{"started", describe.Time(s.StartedAt)},
 		{"uptime", uptime(s)},
 		{"failures", failed},
 	})
-}
-
-// retainedKeys returns a line for each removed supervisor whose keys are retained.
-func retainedKeys(removed []supervisor.RetainedKeys) string {
-	var lines []string
-	for _, r := range removed {
-		lines = append(lines, fmt.Sprintf("%s (%s): %s, %s",
-			r.Supervisor, r.Behavior, textutil.Count(r.Keys, "key", "keys"), describe.Size(r.Bytes)))
-	}
-	return strings.Join(lines, "\n")
 }
 
 // backupPolicies returns a line for each volume whose backups the manifest changes.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -101,4 +102,31 @@ func FieldChanges(values []supervisor.FieldChange, reveal bool, public ...string
 		}
 	}
 	return strings.Join(parts, ", ")
+}
+
+// RetainedKeys returns a line for each removed supervisor whose keys are retained.
+func RetainedKeys(removed []supervisor.RetainedKeys) string {
+	var lines []string
+	for _, r := range removed {
+		lines = append(lines, fmt.Sprintf("%s (%s): %s, %s",
+			r.Supervisor, r.Behavior, textutil.Count(r.Keys, "key", "keys"), Size(r.Bytes)))
+	}
+	return strings.Join(lines, "\n")
+}
+
+// RetainedCheckpoints returns a line for each group of children whose checkpoints are retained.
+func RetainedCheckpoints(groups []supervisor.RetainedCheckpoints) string {
+	var lines []string
+	for _, r := range groups {
+		var paths []string
+		for _, id := range r.Children {
+			paths = append(paths, string(r.Supervisor.Sub(id)))
+		}
+		line := strings.Join(paths, ", ")
+		if more := r.Count - len(r.Children); more > 0 {
+			line += fmt.Sprintf(" and %d more", more)
+		}
+		lines = append(lines, fmt.Sprintf("%s (%s): %s", line, cmp.Or(r.Behavior, "any behavior"), Size(r.Bytes)))
+	}
+	return strings.Join(lines, "\n")
 }

@@ -111,6 +111,16 @@ func CheckRange(flag string, n, least, most int) error {
 	return nil
 }
 
+// AddYesFlag adds the flag that confirms the deletion of saved state.
+func AddYesFlag(cmd *cobra.Command, yes *bool) {
+	cmd.Flags().BoolVar(yes, "yes", false, "confirm the deletion of saved state, such as checkpoints")
+}
+
+// UnconfirmedDeletion is the error of a command that would delete the saved state at a path without that flag.
+func UnconfirmedDeletion(path any) error {
+	return Usagef("%s has saved state, and deleting it cannot be undone; add --yes to confirm", path)
+}
+
 // AddNowFlag adds the --now flag.
 func AddNowFlag(cmd *cobra.Command, now *bool) {
 	cmd.Flags().BoolVar(now, "now", false, "kill immediately, even if a graceful stop is in progress")

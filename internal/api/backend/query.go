@@ -88,6 +88,10 @@ type Query struct {
 	// Request makes a QuerySupervisor say what the request with this idempotency key waits for. An empty
 	// key stands for the operation in progress.
 	Request *string `json:"explaining a wait" cbor:"910,keyasint,omitempty" since:"9"`
+	// Brief lets a QuerySupervisor omit what it could only learn by visiting every child.
+	Brief bool `cbor:"1540,keyasint,omitempty" since:"12,optional"`
+	// StateAt makes the HasState of a QuerySupervisor describe that path instead.
+	StateAt sup.Name `cbor:"1541,keyasint,omitempty" since:"12,optional"`
 }
 
 // AlarmsQuery returns the query for the alarms and undelivered durable messages of a child, or for a page
@@ -178,6 +182,8 @@ type Place struct {
 	OnDemand bool `json:"on_demand,omitempty" since:"3"`
 	// Failure is the cause of the last exit, if it was a failure and the child is not running.
 	Failure string `json:"failure,omitempty" output:"mask" since:"4"`
+	// TakesArgs means that a GetOrStart would give its arguments to the child.
+	TakesArgs bool `json:"takes_args,omitempty" since:"12"`
 }
 
 // MaxPage bounds the children or events of one Answer.

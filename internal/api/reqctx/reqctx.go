@@ -57,6 +57,17 @@ func WithKeepData(ctx context.Context) context.Context {
 // KeepData reports whether ctx was marked by WithKeepData.
 func KeepData(ctx context.Context) bool { return ctx.Value(keepDataKey{}) != nil }
 
+// WithBriefInfo lets the description of a supervisor that is requested with ctx omit the fields whose cost
+// grows with its children, such as its health.
+func WithBriefInfo(ctx context.Context) context.Context {
+	return context.WithValue(ctx, briefInfoKey{}, true)
+}
+
+// BriefInfo reports whether ctx was marked by WithBriefInfo.
+func BriefInfo(ctx context.Context) bool { return ctx.Value(briefInfoKey{}) != nil }
+
+type briefInfoKey struct{}
+
 // WithNextLease has a server that restarts in place derive its election timeout from a lease_ttl that
 // is about to be set.
 func WithNextLease(ctx context.Context, ttl time.Duration) context.Context {

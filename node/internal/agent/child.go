@@ -266,7 +266,7 @@ func (m *Machine) handleEnded(ev Ended) {
 		Detail: fsm.KeptText(ev.Detail), Output: fsm.KeptText(ev.Output), Cause: fsm.KeptText(ev.Cause),
 		ExitStatus: ev.ExitStatus, LeftProcesses: ev.LeftProcesses, Leftovers: ev.Leftovers, RolledBack: ev.RolledBack,
 		Unfit: ev.Unfit && kind != fsm.ReportMoved, Unleased: c.keep && !m.hasLease(),
-		Undecodable: ev.Undecodable,
+		Undecodable: ev.Undecodable, Unreadable: ev.Unreadable,
 	}
 	if !c.actor || !m.recordActorExit(c, exit) {
 		m.reports.add(exit, c.keep)

@@ -47,6 +47,8 @@ type (
 		RolledBack bool // see fsm.Report
 		// Undecodable is set if this program cannot decode the child's arguments.
 		Undecodable bool
+		// Unreadable is set, together with Unfit, if this program cannot read the child's checkpoint.
+		Unreadable bool
 	}
 	// Hanging reports that a stopped incarnation's code has not returned although it was
 	// killed (S14). Ended follows if it ever returns.

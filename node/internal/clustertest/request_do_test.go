@@ -42,15 +42,17 @@ func TestInvalidRequestsNeverReachLog(t *testing.T) {
 			}
 			negative := sup.Duration(-5)
 			for what, ask := range map[string]func() error{
-				"children[0].id":           func() error { return startWith(func(s *sup.Spec) { s.Children[0].ID = "a b" }) },
-				"children[1].id":           func() error { return startWith(func(s *sup.Spec) { s.Children = append(s.Children, s.Children[0]) }) },
-				"strategy":                 func() error { return startWith(func(s *sup.Spec) { s.Strategy = "best_effort" }) },
-				"selector":                 func() error { return startWith(func(s *sup.Spec) { s.Selector = &sup.Selector{} }) },
-				"name":                     func() error { return startWith(func(s *sup.Spec) { s.Name = "\xff" }) },
-				"children[0].args[0]":      func() error { return startWith(func(s *sup.Spec) { s.Children[0].Args = sup.Args(math.Inf(1)) }) },
-				"restart_intensity.within": func() error { return startWith(func(s *sup.Spec) { s.Intensity = &sup.Intensity{Within: -1} }) },
-				"id":                       func() error { return child(sup.ChildSpec{Behavior: "greeter"}) },
-				"behavior":                 func() error { return child(sup.ChildSpec{ID: "x", Behavior: "greet\xffer"}) },
+				"children[0].id":      func() error { return startWith(func(s *sup.Spec) { s.Children[0].ID = "a b" }) },
+				"children[1].id":      func() error { return startWith(func(s *sup.Spec) { s.Children = append(s.Children, s.Children[0]) }) },
+				"strategy":            func() error { return startWith(func(s *sup.Spec) { s.Strategy = "best_effort" }) },
+				"selector":            func() error { return startWith(func(s *sup.Spec) { s.Selector = &sup.Selector{} }) },
+				"name":                func() error { return startWith(func(s *sup.Spec) { s.Name = "\xff" }) },
+				"children[0].args[0]": func() error { return startWith(func(s *sup.Spec) { s.Children[0].Args = sup.Args(math.Inf(1)) }) },
+				"restart_intensity.within": func() error {
+					return startWith(func(s *sup.Spec) { s.Intensity = &sup.Intensity{MaxRestarts: 1, Within: -1} })
+				},
+				"id":       func() error { return child(sup.ChildSpec{Behavior: "greeter"}) },
+				"behavior": func() error { return child(sup.ChildSpec{ID: "x", Behavior: "greet\xffer"}) },
 				"args[1]": func() error {
 					return child(sup.ChildSpec{ID: "x", Behavior: "greeter", Args: []json.RawMessage{[]byte("1"), []byte("{")}})
 				},

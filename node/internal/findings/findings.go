@@ -40,6 +40,7 @@ func Hooks(h *service.Host, leader Leader) service.Hooks {
 		service.StateProblem(h, health.Rollout, incompleteRollouts),
 		service.StateProblem(h, health.Alarm, failingAlarms),
 		service.StateProblem(h, health.RetainedKeys, excessKeys),
+		service.StateProblem(h, health.UnreadableState, unreadableReleases),
 	}
 	for _, kind := range []*health.Kind{health.JobBlocked, health.JobWaiting, health.JobFailed, health.JobOverdue} {
 		kinds = append(kinds, service.ProblemKind{Kind: kind, Scope: service.Cluster, Find: func(context.Context) []service.Problem {

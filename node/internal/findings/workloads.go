@@ -78,22 +78,32 @@ func crashLoops(state *fsm.State) (found []service.Problem) {
 	return found
 }
 
-// excessKeys reports when the keys that are never evicted exceed the limits for other retained data.
+// excessKeys reports when the saved state that is never evicted exceeds the limits for other retained data.
 func excessKeys(state *fsm.State) []service.Problem {
 	bytes, stopped, largest := state.UnevictableUsage()
 	var excess string
 	switch limit := state.Settings().RetentionLimit(); {
 	case bytes > limit:
-		excess = fmt.Sprintf("the keys of stopped and removed supervisors use %.1f MiB, more than retained_bytes (%s)",
+		excess = fmt.Sprintf("the saved state of stopped supervisors and removed children uses %.1f MiB, more than retained_bytes (%s)",
 			float64(bytes)/(1<<20), sup.Size(limit))
 	case stopped > fsm.MaxStopped:
-		excess = fmt.Sprintf("%d stopped supervisors have keys with saved state", stopped)
+		excess = fmt.Sprintf("%d stopped supervisors have saved state", stopped)
 	default:
 		return nil
 	}
-	detail := fmt.Sprintf("%s, and are never evicted; the largest is %s, and `supnode rm %[2]s` deletes everything at that path",
+	detail := fmt.Sprintf("%s; it is never evicted, so delete what you no longer need, as with `supnode rm --yes %s`",
 		excess, largest)
 	return []service.Problem{{Detail: detail}}
+}
+
+// unreadableReleases reports the nodes whose program leaves saved state to the nodes that started earlier.
+func unreadableReleases(state *fsm.State) (found []service.Problem) {
+	for _, u := range state.UnreadableReleases() {
+		p := service.WorkloadProblem(u.Child.Supervisor, "the program on node %s cannot read the saved state of %s, "+
+			"which therefore needs a node that started earlier", u.Node, u.Child)
+		found = append(found, p.About(string(u.Node)))
+	}
+	return found
 }
 
 // failingAlarms finds the first failing alarm or durable message of each supervisor. Only operators may see

@@ -2,6 +2,7 @@ package leader
 
 import (
 	"slices"
+	"time"
 
 	"github.com/supnode/supnode/fsm"
 	sup "github.com/supnode/supnode/supervisor"
@@ -13,10 +14,21 @@ type coldStart struct {
 	survivor      bool   // a session from before the term has reconnected, so the outage was not full
 	rebooted      bool   // a node has had to wait for the end of a session from before the term (P5)
 	done          bool   // all expected nodes have connected
+	lastEntry     int64  // wall time of the last entry before the term, and so before the outage
+}
+
+// minRetired is the least time by which a node must have gone before the others to be taken for retired. Hosts
+// that are shut down one after another are expected to return together.
+const minRetired = int64(time.Minute)
+
+// isRetired reports whether a node had gone long before the outage, so that a cold start does not expect it.
+func (m *Machine) isRetired(n *fsm.Node) bool {
+	lost := lostAt(n)
+	return lost != 0 && !n.Shutdown && m.cold.lastEntry-lost > max(minRetired, lostTogether*m.st.Lease().TTL)
 }
 
 func newColdStart(cfg Config, st *fsm.State) coldStart {
-	c := coldStart{survivor: cfg.Servers == nil}
+	c := coldStart{survivor: cfg.Servers == nil, lastEntry: st.Wall().UnixNano()}
 	for n := range st.Nodes() {
 		c.newestSession = max(c.newestSession, n.Session.Seq)
 	}
@@ -35,7 +47,7 @@ func (m *Machine) awaitsNodes() bool {
 	absent := func(n sup.NodeName) bool { return m.members[n] == nil || !m.members[n].connected() }
 	missing := slices.ContainsFunc(m.cfg.Servers, absent)
 	for n := range m.st.Nodes() {
-		missing = missing || m.isAbsent(n)
+		missing = missing || m.isAbsent(n) && !m.isRetired(n)
 	}
 	if c.done = !missing; missing {
 		m.placer.rescanAt = min(m.placer.rescanAt, deadline)

@@ -125,7 +125,7 @@ func (w watch) Ended(e actor.Exit) {
 	w.r.sink(agent.Ended{
 		Key: sup.KeyOf(e.Key), Inc: incOf(e.Incarnation), Reason: sup.ExitReason(e.Reason),
 		Detail: e.Detail, Cause: e.Cause, InitFailed: e.InitFailed, Unfit: e.Unfit, RolledBack: e.RolledBack,
-		Undecodable: e.Undecodable,
+		Undecodable: e.Undecodable, Unreadable: e.Unfit,
 	})
 }
 

@@ -24,7 +24,7 @@ func (agentNode) ReadPlace(context.Context, sup.Key, bool) (Place, uint64, error
 
 func TestAgentCacheInvalidation(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		l := New(agentNode{}, peers.NewBook(nil, nil), &wakeup.Events{}, lifetime.New("a1", nil))
+		l := New(agentNode{}, peers.NewBook(nil, nil), &wakeup.Children{}, lifetime.New("a1", nil))
 		defer l.Close()
 		k := actor.RefTo("pool", "w").Key()
 		for name, c := range map[string]struct {

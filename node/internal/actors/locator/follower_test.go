@@ -28,7 +28,7 @@ type follower struct {
 	Node
 	t         *testing.T
 	replica   *replica.Replica
-	events    wakeup.Events
+	changes   wakeup.Children
 	leader    *fsm.State
 	unapplied []*raft.Log
 	placement fsm.Placement
@@ -41,7 +41,7 @@ func newFollower(t *testing.T) (*follower, *Locator) {
 	f.commit(fsm.Command{Bootstrap: &fsm.Bootstrap{Cluster: "c", Version: format.Version}})
 	host := fsm.Register{Node: "n2", ID: "2", Addr: "n2:1", Behaviors: []string{"worker"}, Level: format.Version}
 	f.placement = fsm.Placement{Key: sup.KeyOf(worker), Node: "n2", Session: f.commit(fsm.Command{Register: &host}).Session}
-	l := New(f, peers.NewBook(nil, nil), &f.events, lifetime.New("n1", nil))
+	l := New(f, peers.NewBook(nil, nil), &f.changes, lifetime.New("n1", nil))
 	t.Cleanup(l.Close)
 	return f, l
 }
@@ -59,7 +59,7 @@ func (f *follower) commit(c fsm.Command, placements ...fsm.Placement) fsm.Result
 func (f *follower) catchUp() {
 	f.replica.FSM.ApplyBatch(f.unapplied)
 	f.unapplied = nil
-	f.events.Advance(f.leader.Index())
+	f.changes.Wake([]sup.Key{sup.KeyOf(worker)})
 }
 
 func (f *follower) child() *fsm.Child { return f.leader.Child(f.placement.Key) }

@@ -19,6 +19,7 @@ type Place struct {
 	Assigned    uint64 // the incarnation that is starting or stopping
 	OnDemand    bool
 	Failure     string // first line of the last exit, if it was a failure and the child is not running
+	TakesArgs   bool
 }
 
 func (p Place) runs() bool { return p.Incarnation != 0 }
@@ -48,7 +49,10 @@ func Lookup(s *fsm.State, k sup.Key) (Place, error) {
 		return Place{}, &sup.Problem{Code: sup.CodeNotAnActor, Supervisor: k.Supervisor, Child: k.Child,
 			Detail: fmt.Sprintf("child %s is a command (behavior %s) and cannot receive messages", k, sup.ExecBehavior)}
 	}
-	p := Place{Status: c.Status(s.Clock()), Reason: c.PendingReason, OnDemand: c.OnDemand}
+	p := Place{Status: c.Status(s.Clock()), Reason: c.PendingReason, OnDemand: c.OnDemand, TakesArgs: s.TakesArguments(c)}
+	if c.RetriesInit() && c.OnDemand && p.Status == sup.StatusBackoff { // a message asks for an earlier attempt, and gets its error
+		p.Status = sup.StatusPassive
+	}
 	if e := c.LastExit; e != nil && e.Reason == sup.ExitError && c.Phase != fsm.Running {
 		p.Failure, _, _ = strings.Cut(e.Detail, "\n")
 	}
