@@ -25,8 +25,23 @@ func (m exportedManifest) MarshalJSON() ([]byte, error) {
 	if !m.compact {
 		return json.Marshal(m.spec)
 	}
-	omitDefault(&m.spec.Selector, sup.LocalFirst) // only here: a nested supervisor defaults to its parent's
-	return json.Marshal(newCompactSpec(m.spec))
+	bare := m.spec
+	bare.Selector, bare.Intensity = nil, nil
+	defaults := bare.WithDefaults() // those of the top level depend on its children
+	if !spreadsAnySet(&defaults) {
+		omitDefault(&m.spec.Selector, sup.LocalFirst) // only here: a nested supervisor defaults to its parent's
+	}
+	return json.Marshal(newCompactSpec(m.spec, *defaults.Intensity))
+}
+
+// spreadsAnySet reports whether a manifest has replicas that are spread because it names no selector.
+func spreadsAnySet(s *sup.Spec) bool {
+	for _, c := range s.Workers(s.Name, sup.DeclaredWorkers) {
+		if c.Implied != nil && c.Implied.Spread {
+			return true
+		}
+	}
+	return false
 }
 
 // The outer fields of these types shadow the embedded ones, which puts them in reading order.
@@ -51,11 +66,13 @@ func omitDefault[T any](field *T, value T) {
 	}
 }
 
-func newCompactSpec(s sup.Spec) compactSpec {
+func newCompactSpec(s sup.Spec, defaultIntensity sup.Intensity) compactSpec {
 	defaults := sup.Spec{}.WithDefaults()
 	omitDefault(&s.Strategy, defaults.Strategy)
-	omitDefault(&s.Intensity, defaults.Intensity)
-	if s.Intensity == nil && warning.NeedsIntensity(&s) { // the state does not record that the author confirmed it
+	omitDefault(&s.Intensity, &defaultIntensity)
+	// The state does not record that the author confirmed it.
+	needsConfirmation := s.Intensity == nil && !defaultIntensity.Waits() && warning.NeedsIntensity(&s)
+	if needsConfirmation || reflect.DeepEqual(s.Intensity, defaults.Intensity) {
 		s.Intensity = defaults.Intensity
 		s.Intensity.Exceeded = sup.ExceededStop
 	}
@@ -72,20 +89,22 @@ func newCompactSpec(s sup.Spec) compactSpec {
 
 func newCompactChild(c sup.ChildSpec) compactChild {
 	c = c.Flattened()
-	defaults := sup.ChildSpec{}.WithDefaults()
-	omitDefault(&c.Restart, defaults.Restart)
+	bare := c
+	bare.Restart, bare.ShutdownTimeout, bare.InitTimeout = "", nil, nil
+	defaults := bare.WithDefaults().Resolved()
+	omitDefault(&c.Restart, sup.Permanent)
 	if !c.HasNamedVolume() { // otherwise it has other defaults, which the export has omitted
 		omitDefault(&c.ShutdownTimeout, defaults.ShutdownTimeout)
-	}
-	if !c.HasNamedVolume() && !c.HasInitTimeout() {
-		c.InitTimeout = nil
+		if c.Route == nil || !c.HasInitTimeout() {
+			omitDefault(&c.InitTimeout, defaults.InitTimeout)
+		}
 	}
 	out := compactChild{ID: c.ID, Count: c.Count, ChildSpec: c}
 	if c.FlatCommand != nil {
 		out.Command = c.Command
 	}
 	if c.Supervisor != nil {
-		out.Supervisor = new(newCompactSpec(*c.Supervisor))
+		out.Supervisor = new(newCompactSpec(*c.Supervisor, sup.DefaultIntensity))
 	}
 	return out
 }

@@ -270,10 +270,11 @@ func TestApplyWarnsOfLikelyMistakes(t *testing.T) {
 	}
 	const two = "children: [{id: a, command: /a}, {id: b, command: /b}]"
 	for manifest, want := range map[string]string{
-		two: "shop has the default restart_intensity",
-		"children: [{id: a, command: /a, count: 2}]":                     "shop has the default restart_intensity",
+		two: "",
+		"children: [{id: a, command: /a}, {id: b, behavior: counter}]":   "shop has the default restart_intensity",
+		"children: [{id: a, command: /a, count: 2}]":                     "",
 		"children: [{id: s, supervisor: {" + two + "}}]":                 "shop/s has the default restart_intensity",
-		"strategy: simple_one_for_one, child_template: {command: /a}":    "shop has the default restart_intensity",
+		"strategy: simple_one_for_one, child_template: {command: /a}":    "",
 		"children: [{id: a, command: /a}]":                               "",
 		"restart_intensity: {exceeded: stop}, " + two:                    "",
 		"children: [{id: a, command: /a, count: 2, restart: temporary}]": "",

@@ -18,10 +18,10 @@ import (
 // childTopics groups the fields of a child. Those that no topic lists appear under the last one.
 var childTopics = []struct{ title, guide, fields string }{
 	{"Identity and replicas", "[Deployments](../guides/deployments.md)", "id count per_node names"},
-	{"Program and environment", "[Commands](../guides/exec.md)", "command args dir env env_file user group umask stdin_open attach terminal replaces one_off"},
+	{"Program and environment", "[Commands](../guides/exec.md)", "command args dir env env_file user group umask stdin_open log attach terminal replaces one_off"},
 	{"Go behaviors and sub-supervisors", "[Go API](../guides/go-api.md) and [Supervision trees](../guides/trees.md)", "behavior supervisor"},
-	{"Bundles, files and secrets", "[Bundles](../guides/bundles.md), [Files](../guides/files.md) and [Secrets](../guides/secrets.md)", "bundle writable secrets env_secret arg_secrets files"},
-	{"Containers", "[Containers](../guides/containers.md)", "image pull_secret container_port volumes network init hostname shm_size tmpfs tty read_only no_new_privileges"},
+	{"Bundles, files and secrets", "[Bundles](../guides/bundles.md), [Files](../guides/files.md) and [Secrets](../guides/secrets.md)", "bundle writable secrets env_secret arg_secrets files mounts_only"},
+	{"Containers", "[Containers](../guides/containers.md)", "image pull_secret container_port volumes shared_paths network init hostname shm_size tmpfs tty read_only no_new_privileges"},
 	{"Ports and routes", "[Published ports](../guides/publish.md) and [HTTPS](../guides/https.md)", "port publish labels route aliases"},
 	{"Health checks", "[Health checks](../guides/health.md)", "init_timeout ready liveness watchdog"},
 	{"Restarts and stops", "[Supervision rules](supervision.md)", "restart normal_exit backoff max_retries significant shutdown_timeout stop_signal stop_signal_to"},

@@ -27,6 +27,7 @@ type changeSecret struct {
 type putSecret struct {
 	param.Writing
 	param.OneName
+	Check   bool   `query:"check" doc:"Store nothing, and fail with conflict if the secret exists with another value."`
 	RawBody []byte `contentType:"application/octet-stream"`
 }
 
@@ -60,7 +61,7 @@ func (a *api) secretRoutes() {
 			"restart each of the returned supervisors with the option secret.", sup.MaxSecret),
 		Responses: refuses(changing, sup.CodeConflict),
 	}, func(ctx context.Context, in *putSecret) (*struct{ Body sup.SecretInfo }, error) {
-		put := &fsm.PutSecret{Name: in.Name, Value: append([]byte{}, in.RawBody...)} // huma reuses the buffer
+		put := &fsm.PutSecret{Name: in.Name, DryRun: in.Check, Value: append([]byte{}, in.RawBody...)} // huma reuses the buffer
 		return a.changeSecret(ctx, in.Writing, in.Name, fsm.Command{PutSecret: put})
 	})
 	register(a, huma.Operation{

@@ -51,6 +51,7 @@ func TestEachFieldOfCommandHasFlags(t *testing.T) {
 		"volumes":        {"--volumes=/a:/b", "-v", "/c,d:/e:ro"},
 
 		"read_only":         {"--read-only"},
+		"log":               {"--log=none"},
 		"no_new_privileges": {"--no-new-privileges"},
 	}
 	want := supervisor.ExecArgs{Command: "/x", Args: []string{"-a"},
@@ -62,14 +63,14 @@ func TestEachFieldOfCommandHasFlags(t *testing.T) {
 		Group: "www", Network: supervisor.NetworkPrivate, Watchdog: 30e9, Bundle: digest, Writable: true, ReadOnly: true, NoNewPrivileges: true,
 		Image: "nginx:1", PullSecret: "login", ContainerPort: 80, Volumes: []string{"/a:/b", "/c,d:/e:ro"},
 		Init: new(false), ShmSize: 1 << 30, Hostname: "db", TTY: true, Tmpfs: []string{"/a:size=1m,ro", "/t"}, EnvSecret: "vars",
-		ArgSecrets: map[string]string{"PW": "db"},
-		Files:      map[string]supervisor.File{"a": {From: digest}, "b": {Secret: "db"}, "c": {Content: new("x=y")}, "d": {Content: new(""), Expand: true}},
+		Log: supervisor.LogNone, ArgSecrets: map[string]string{"PW": "db"},
+		Files: map[string]supervisor.File{"a": {From: digest}, "b": {Secret: "db"}, "c": {Content: new("x=y")}, "d": {Content: new(""), Expand: true}},
 	}
 	var line []string
 	for i := range reflect.TypeFor[supervisor.ExecArgs]().NumField() {
 		field := reflect.TypeFor[supervisor.ExecArgs]().Field(i)
 		name := field.Tag.Get("json")
-		if name == "command" || name == "args,omitempty" || name == "attach,omitempty" ||
+		if name == "command" || name == "args,omitempty" || name == "mounts_only,omitempty" || name == "attach,omitempty" ||
 			name == "terminal,omitempty" || name == "replaces,omitempty" { // --wait, -it and --from set the last three
 			continue
 		}

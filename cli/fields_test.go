@@ -32,6 +32,7 @@ var childSamples = map[string]sample{
 	"significant":      {`true`, "significant"},
 	"backoff":          {`{"initial":"3s","max":"4s","factor":3,"jitter":0.5,"reset_after":"7s"}`, "3s, factor 3, max 4s"},
 	"require":          {`{"zone":"a"}`, "zone=a"},
+	"shared_paths":     {`["/mnt/uploads"]`, "/mnt/uploads"},
 	"on_disconnect":    {`"keep"`, "keep"},
 	"replace_after":    {`"17s"`, "replace after 17s"},
 	"max_per_node":     {`77`, "77"},
@@ -136,6 +137,7 @@ var supervisorSamples = map[string]struct{ value, shown, beside string }{
 	"spread":            {`"zone"`, "zone", ""},
 	"backups":           {`{"data":{"method":"live"}}`, "data: live", ""},
 	"compose":           {`true`, "Compose project", ""},
+	"origin":            {`{"directory":"/srv/shop"}`, "/srv/shop", ""},
 	"stop_order":        {`"together"`, "together", ""},
 }
 

@@ -55,10 +55,10 @@ func TestSecretsCommands(t *testing.T) {
 func TestSecretsImport(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
-	load := func(wantStatus int, text, want string) {
+	load := func(wantStatus int, text, want string, flags ...string) {
 		t.Helper()
 		var out bytes.Buffer
-		line := []string{"secrets", "import", "-", "--prefix", "shop-", "--addr", s.admin}
+		line := append([]string{"secrets", "import", "-", "--prefix", "shop-", "--addr", s.admin}, flags...)
 		status := new(cli.Program).Run(t.Context(), line, cli.IO{In: strings.NewReader(text), Out: &out, Err: &out})
 		if status != wantStatus || !strings.Contains(out.String(), want) || strings.Contains(out.String(), "hunter") {
 			t.Errorf("status %d, want %d and %q:\n%s", status, wantStatus, want, &out)
@@ -71,5 +71,8 @@ func TestSecretsImport(t *testing.T) {
 	load(0, "\ufeffexport A=hunter2\r\nEMPTY=\r\nB='x\r\ny\r\n'\r\n", "secrets:\n  A: \"shop-A\"\n  B: \"shop-B\"\n")
 	s.run(0, "run", "show", "--wait", "--secrets", "A=shop-A", "--secrets", "B=shop-B", "--", "/bin/sh", "-c", `echo "lengths ${#A} ${#B}"`)
 	s.eventuallyPrints("logs show", "lengths 7 4")
-	load(0, "A=hunter3\nC=new", "replaced the existing secret shop-A;")
+	load(0, "A=hunter2", "1 secret stored")
+	load(1, "A=hunter3\nC=new", "these secrets exist with other values: shop-A;")
+	s.prints(1, "secrets rm shop-C", "does not exist")
+	load(0, "A=hunter3\nC=new", "replaced the existing secret shop-A;", "--replace")
 }

@@ -26,7 +26,7 @@ func TestValidateNeedsNoCluster(t *testing.T) {
 		{"missing bundle", "name: a\nchildren: [{id: w, bundle: ./build, command: ./w}]\n", nil, 2, []string{"build"}},
 		{"no port for a probe", "name: a\nchildren: [{id: w, command: /w, ready: {http: 'http://localhost:${PORT}/'}}]\n", nil, 2, []string{"child's port field"}},
 		{"no port for args", "name: a\nchildren: [{id: w, command: /w, args: ['-p${PORT}']}]\n", nil, 0, []string{"warning: ", "has no port field"}},
-		{"strict", "name: a\nchildren: [{id: w, command: /w, count: 2}]\n", []string{"--strict"}, 1, []string{"default restart_intensity"}},
+		{"strict", "name: a\nchildren: [{id: s, supervisor: {children: [{id: w, command: /w, count: 2}]}}]\n", []string{"--strict"}, 1, []string{"default restart_intensity"}},
 		{"PORT from env", intensity + "name: a\nchildren: [{id: w, command: sh, args: [-c, 'w ${PORT}'], env: {PORT: 80}}]\n", []string{"--strict"}, 0, nil},
 		{"compose", "services: {a: {image: x, restart: always}}\n", []string{"--strict", "-p", "shop"}, 0, []string{"supervisor shop is valid"}},
 		{"compose warning", "services:\n  a: {image: x, labels: [b]}\n", []string{"--strict"}, 1, []string{"line 2: labels is ignored"}},
@@ -36,7 +36,7 @@ func TestValidateNeedsNoCluster(t *testing.T) {
 			[]string{"apply will refuse", "has no file ./x"}},
 		{"one volume on two nodes", "volumes: {vv: {}}\nservices:\n  a: {image: x, volumes: [vv:/v], x-supnode: {selector: {node: n1}}}\n" +
 			"  b: {image: z, volumes: [vv:/v], x-supnode: {selector: {node: n2}}}\n", []string{"--strict"}, 0, []string{"pinned to n1 and n2"}},
-		{"files too large together", "services: {a: {image: x, entrypoint: /w, volumes: ['./dist:/a:ro', './dist:/b:ro', './dist:/c:ro']}}\n",
+		{"files too large together", "services: {a: {image: x, entrypoint: /w, volumes: ['./dist:/a:ro', './dist:/b:ro', './dist:/c:ro', './dist:/d:ro']}}\n",
 			[]string{"--strict"}, 0, []string{"apply will refuse", "files are limited"}},
 		{"private file", "services: {a: {image: x, volumes: ['./login:/l:ro']}}\n", []string{"--strict"}, 0, []string{"login is stored as a secret"}},
 		{"directory with data", "services: {a: {image: x, volumes: [./dist:/d]}}\n", []string{"--strict"}, 0, []string{"apply will refuse", "./dist has files"}},

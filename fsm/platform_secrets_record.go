@@ -15,7 +15,8 @@ type PutSecret struct {
 	Value sup.SecretValue `cbor:"2,keyasint"`
 	KeyID string          `cbor:"3,keyasint,omitempty"` // set by the leader
 	// Owner makes the secret a generated one. The leader then chooses Name, and proposes the command
-	// only if no secret of this top-level supervisor has the value and DryRun is not set.
+	// only if no secret of this top-level supervisor has the value and DryRun is not set. With a Name,
+	// DryRun only asks whether that secret has another value.
 	Owner  sup.Name `json:"generated secrets" cbor:"600,keyasint,omitempty" since:"5"`
 	DryRun bool     `cbor:"601,keyasint,omitempty" since:"5"`
 	// Compare makes a dry run name the variables of Value that differ from this secret of Owner.

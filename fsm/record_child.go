@@ -238,7 +238,7 @@ func (c *Child) ShutdownTimeout() sup.Duration {
 	if c.Spec.ShutdownTimeout == nil {
 		return sup.DefaultShutdownTimeout
 	}
-	return *c.Spec.ShutdownTimeout
+	return *c.Spec.Resolved().ShutdownTimeout
 }
 
 // StopTimeout returns the time allowed for the stop in progress.
@@ -257,7 +257,7 @@ func (c *Child) InitTimeout() sup.Duration {
 	if c.Spec.InitTimeout == nil {
 		return sup.DefaultInitTimeout
 	}
-	return *c.Spec.InitTimeout
+	return *c.Spec.Resolved().InitTimeout
 }
 
 // Status is the child's status at cluster time now.

@@ -235,6 +235,9 @@ func specSize(s *sup.Spec) int64 {
 	if s.ChildTemplate != nil {
 		n += childSize(s.ChildTemplate)
 	}
+	if s.Origin != nil {
+		n += int64(len(s.Origin.Repository) + len(s.Origin.Directory))
+	}
 	if len(s.Backups) > 0 { // variableSize allocates
 		n += int64(variableSize(reflect.ValueOf(s.Backups)))
 	}

@@ -48,6 +48,7 @@ func (tx *txn) beginApply(sv *supervisor, key, by string, c *ApplyManifest) Resu
 	}
 	if tx.has(feature.Rollouts) && !isScaling { // scaling must not declare manually assigned names
 		tx.adoptMembership(sv, spec.Children)
+		tx.adoptImplied(sv, spec)
 		changes = tx.withCorrections(sv, spec, sv.withRetries(spec, changes))
 	}
 	tx.treeApplying(sv, c.Spec, by)

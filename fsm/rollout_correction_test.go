@@ -113,7 +113,7 @@ func TestWrittenInitTimeoutIsLearnedWithoutRestart(t *testing.T) {
 		check := func(when string, inChild, inExport bool) {
 			t.Helper()
 			stored, _ := w.s.Export("shop", 0)
-			export, _ := json.Marshal(stored.WithoutVolumeDefaults())
+			export, _ := json.Marshal(stored.WithoutVolumeDefaults().Resolved())
 			c := w.s.Child(before.Key)
 			switch {
 			case c.Inc != before.Inc:

@@ -414,7 +414,7 @@ func (p *player) crash(opts map[string]string) *sup.Crash {
 // manifest parses the arguments of start and apply.
 func (p *player) manifest(words []string, opts map[string]string) sup.Spec {
 	p.t.Helper()
-	sp := sup.Spec{Name: sup.Name(words[1])}
+	sp := sup.Spec{Name: sup.Name(words[1]), Intensity: new(sup.DefaultIntensity)} // the scripts follow OTP
 	if m, d, ok := strings.Cut(opts["max"], "/"); ok {
 		n, err := strconv.Atoi(m)
 		within, err2 := time.ParseDuration(d)

@@ -40,7 +40,7 @@ func TestAdviceNamesSetsThatARebalanceWouldSpread(t *testing.T) {
 		"it is being rebalanced":    {settings: spread, then: &Command{Rebalance: &Rebalance{Max: 1}}},
 		"the other node is drained": {settings: spread, then: &Command{Drain: &Drain{Node: "n2"}}},
 		"there is one replica":      {settings: `, "count": 1, "selector": "spread"`},
-		"it has another selector":   {settings: `, "count": 3`},
+		"it has another selector":   {settings: `, "count": 3, "selector": "local_first"`},
 		"its replicas cannot move":  {settings: spread + `, "restart": "temporary"`},
 	} {
 		w := newWorldOf(t, format.Version)

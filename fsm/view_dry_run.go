@@ -92,7 +92,7 @@ func (s *State) PlacementWarnings(spec *sup.Spec) (warnings []string) {
 				warnings = append(warnings,
 					fmt.Sprintf("%s has per_node, but no node has its behavior and required tags", m.Name.Sub(c.ID)))
 			}
-			c.Selector = cmp.Or(c.Selector, m.Selector, sup.LocalFirst)
+			c.Selector = cmp.Or(c.OwnSelector(), m.Selector, sup.LocalFirst)
 			isSecondReplica := c.ID == c.ReplicaOf+".2" // each set with several replicas has exactly one
 			staysLocal := c.Selector.Kind == sup.SelectLocalFirst && m.Spread == "" && c.MaxPerNode <= 0
 			if !isSecondReplica || !staysLocal {

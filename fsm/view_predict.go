@@ -108,8 +108,8 @@ func (sv *supervisor) prospect(c *Child, avoid []sup.NodeName) Prospect {
 			Suspect: c.Suspect, Avoid: avoid},
 		Home: sv.record.Home, Cursor: sv.record.Cursor, Selector: sv.record.selector(), Spread: sv.record.governingSpec().Spread,
 	}
-	if c.Spec.Selector != nil {
-		p.Selector = *c.Spec.Selector
+	if own := c.Spec.OwnSelector(); own != nil {
+		p.Selector = *own
 	}
 	if c.Due {
 		p.Child.Avoid = c.Avoid

@@ -100,13 +100,14 @@ func (c *Scale) Resize(current sup.Spec, last *sup.Spec) (sup.Spec, *sup.Problem
 	if len(wrong) > 0 && (grows || c.Count < 0) {
 		return m, sup.InvalidSpec(wrong)
 	}
-	// Expand the set on its own, so that errors in its siblings cannot prevent that.
+	// Expand the set on its own, so that errors in its siblings cannot prevent that. The selector keeps
+	// the set from getting the default for a manifest that names none.
 	alone := *set
 	alone.After = nil
 	if alone.Supervisor != nil {
 		alone.Supervisor = new(withoutIDsOfReplicas(withoutSecondForms(*alone.Supervisor, nil)))
 	}
-	resized, wrong := sup.Spec{Children: []sup.ChildSpec{alone}}.WithoutVolumeDefaults().Prepared()
+	resized, wrong := sup.Spec{Selector: sup.LocalFirst, Children: []sup.ChildSpec{alone}}.WithoutVolumeDefaults().Prepared()
 	if wrong != nil {
 		return m, sup.InvalidSpec(wrong)
 	}

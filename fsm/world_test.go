@@ -235,7 +235,7 @@ func encoded(t tb, i *Image) []byte {
 }
 
 func spec(name sup.Name, children ...sup.ChildSpec) sup.Spec {
-	return sup.Spec{Name: name, Children: children}.WithDefaults()
+	return sup.Spec{Name: name, Intensity: new(sup.DefaultIntensity), Children: children}.WithDefaults()
 }
 
 func child(id sup.ChildID, restart sup.Restart) sup.ChildSpec {

@@ -119,9 +119,13 @@ func (n adapter) Forward(ctx context.Context, k sup.Key, name string, port int, 
 	carrier.Close()
 }
 
-// ShutdownTimeout returns the time limit of Leave. Unless it was lowered, it is extended up to 90 s for
-// the commands with a named volume.
+// ShutdownTimeout returns the time that Leave would now give the node's children. By default, that is 30 s and
+// the time that they need to stop, up to 15 minutes in all. A Config.ShutdownTimeout of 30 s or more is
+// extended up to 90 s for the commands with a named volume.
 func (n *Node) ShutdownTimeout() time.Duration {
+	if n.cfg.ShutdownTimeout == 0 {
+		return preflight.DefaultStopLimit + n.agent.StopTime(preflight.MaxStopLimit-preflight.DefaultStopLimit)
+	}
 	if n.exec == nil {
 		return n.cfg.ShutdownTimeout
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/supnode/supnode/internal/api/reqctx"
 	"github.com/supnode/supnode/internal/format/feature"
 	"github.com/supnode/supnode/internal/poll"
+	"github.com/supnode/supnode/node/internal/admission/preflight"
 	"github.com/supnode/supnode/node/internal/agent"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/request"
@@ -149,7 +150,8 @@ func (n *Node) restart(ctx context.Context, req restartRequest, announced func()
 	}
 	n.log.Info("preparing to restart in place", "version", binary.Version)
 	to := fsm.Restarting{Version: fsm.KeptText(binary.Version), Level: binary.Level, Guardian: binary.Guardian, By: req.By}
-	err = n.agent.Restart(ctx, agent.Restart{To: to, Within: int64(n.cfg.ShutdownTimeout)}, func() error {
+	within := cmp.Or(n.cfg.ShutdownTimeout, preflight.DefaultStopLimit)
+	err = n.agent.Restart(ctx, agent.Restart{To: to, Within: int64(within)}, func() error {
 		if err := announced(); err != nil {
 			return err
 		}

@@ -189,6 +189,7 @@ type RestorePlan struct {
 	Volumes  []RestoredVolume `json:"volumes"`
 	Children []string         `json:"children,omitempty" doc:"The children that are stopped and started again."`
 	Warnings []string         `json:"warnings,omitempty"`
+	Missing  []string         `json:"missing,omitempty" doc:"With all, the volumes that need a backup to be restored, but have none that can be." since:"12"`
 }
 
 // RestoredVolume is a backup and the node to which it is restored.

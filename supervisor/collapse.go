@@ -17,7 +17,7 @@ type EmptySet struct {
 func newEmptySet(index int, c ChildSpec) EmptySet {
 	e := EmptySet{Index: index, Spec: c}
 	if e.Spec.Count, e.Spec.Supervisor = nil, nil; c.Supervisor != nil {
-		e.Subtree = inJSON(c.Supervisor)
+		e.Subtree = inJSON(c.Supervisor.Resolved())
 	}
 	return e
 }

@@ -17,7 +17,7 @@ func TestSubtreeWithoutReplicasNeedsTheVersionOfItsFields(t *testing.T) {
 		`"command": "/bin/true", "files": {"a": {"secret": "s"}}`: 4,
 	} {
 		var s sup.Spec
-		text := `{"name": "shop", "children": [{"id": "a", "count": 0, "supervisor": {"children": [{"id": "b", ` + fields + `}]}}]}`
+		text := `{"name": "shop", "restart_intensity": {}, "children": [{"id": "a", "count": 0, "supervisor": {"children": [{"id": "b", ` + fields + `}]}}]}`
 		if err := json.Unmarshal([]byte(text), &s); err != nil {
 			t.Fatal(err)
 		}

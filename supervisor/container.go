@@ -18,7 +18,7 @@ var (
 // execContainer validates the fields that set up the inside of a container.
 func (v *validator) execContainer(o *object, a *ExecArgs) {
 	if !o.given("image") {
-		for _, name := range []string{"init", "shm_size", "hostname", "tty", "tmpfs", "read_only", "no_new_privileges"} {
+		for _, name := range []string{"init", "shm_size", "hostname", "tty", "tmpfs", "read_only", "no_new_privileges", "mounts_only"} {
 			if o.given(name) {
 				o.wrong(name, "%s requires image", name)
 			}
@@ -44,7 +44,7 @@ func (v *validator) execContainer(o *object, a *ExecArgs) {
 				"%.200q is not an absolute path in the container, optionally followed by options such as :size=64m,mode=1777", mount)
 		case hasOptions && slices.ContainsFunc(strings.Split(options, ","), func(s string) bool { return !tmpfsOption.MatchString(s) }):
 			o.wrong("tmpfs", "%.200q has an invalid option; use size=64m, mode=1777, ro, rw, exec, noexec, nosuid or nodev", mount)
-		case slices.Contains(others.mountPoints(), path.Clean(target)):
+		case slices.Contains(others.MountPoints(), path.Clean(target)):
 			o.wrong("tmpfs", "%.200q is mounted twice", target)
 		}
 	}
@@ -69,8 +69,8 @@ func (o *object) probeKinds(names ...string) []string {
 	return names
 }
 
-// mountPoints returns the paths in the container at which something is mounted.
-func (a ExecArgs) mountPoints() (paths []string) {
+// MountPoints returns the paths in the container at which something is mounted.
+func (a ExecArgs) MountPoints() (paths []string) {
 	for _, volume := range a.Volumes {
 		if parts := strings.Split(volume, ":"); len(parts) > 1 {
 			paths = append(paths, path.Clean(parts[1]))
@@ -92,7 +92,7 @@ type ImageConfig struct {
 
 // Uncovered returns the image's volumes that are neither at nor below one of a container's mounts.
 func (c ImageConfig) Uncovered(a ExecArgs) []string {
-	mounts := a.mountPoints()
+	mounts := a.MountPoints()
 	return slices.DeleteFunc(slices.Clone(c.Volumes), func(volume string) bool {
 		return slices.ContainsFunc(mounts, func(mount string) bool { return strings.HasPrefix(volume+"/", mount+"/") })
 	})

@@ -43,6 +43,14 @@ func (s Spec) Diff(next Spec) []Change {
 		if s.Name != "" || from.ExplicitRouted != 0 { // likewise
 			changes = append(changes, routedTimeoutChanges(from, to)...)
 		}
+		if s.Name != "" { // likewise
+			for _, change := range impliedChanges(from, to) {
+				if key := [2]string{string(change.Child), change.Fields[0]}; !reported[key] {
+					reported[key] = true
+					changes = append(changes, change)
+				}
+			}
+		}
 		for _, f := range adoptedFields {
 			a, b := reflect.ValueOf(from).Elem().Field(f.index), reflect.ValueOf(to).Elem().Field(f.index)
 			if key := [2]string{string(to.ManifestID()), f.name}; !sameValue(a, b) && !reported[key] {
@@ -81,7 +89,12 @@ func (s Spec) Matches(submitted Spec) bool {
 func (c ChildSpec) RestartFields(other ChildSpec) []string { return restartFields(&c, &other) }
 
 func restartFields(c, other *ChildSpec) []string {
-	return slices.DeleteFunc(differing(c, other), func(field string) bool {
+	fields := differing(c, other)
+	if len(fields) > 0 && c.implied() != other.implied() { // one spec may write out what the other implies
+		resolved := differing(new(c.Resolved()), new(other.Resolved()))
+		fields = slices.DeleteFunc(fields, func(field string) bool { return !slices.Contains(resolved, field) })
+	}
+	return slices.DeleteFunc(fields, func(field string) bool {
 		a, b := c.Supervisor, other.Supervisor
 		return field == "args" && sameCommand(*c, *other) ||
 			field == "supervisor" && a != nil && b != nil && a.Strategy == b.Strategy && len(a.Diff(*b)) == 0
@@ -90,7 +103,7 @@ func restartFields(c, other *ChildSpec) []string {
 
 // FieldChanges lists the values that differ between c and next, by their paths in the flat form.
 func (c ChildSpec) FieldChanges(next ChildSpec) []FieldChange {
-	return appendFieldChanges(nil, "", c.flatObject(), next.flatObject())
+	return appendFieldChanges(nil, "", c.Resolved().flatObject(), next.Resolved().flatObject())
 }
 
 func (c ChildSpec) flatObject() map[string]any {

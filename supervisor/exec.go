@@ -73,7 +73,19 @@ type ExecArgs struct {
 	Replaces string `json:"replaces,omitempty" doc:"Set by supnode run --from: the first of the container's usual args, or CMD for those of the image. If it is not a program but the first of args is, args replace the entrypoint." since:"6"`
 
 	ArgSecrets map[string]string `json:"arg_secrets,omitempty" doc:"Secrets for the command line, as NAME: SECRET. The node replaces ${SECRET:NAME} in args and in the arguments of probes by the value, which the host's process list then shows." since:"9"`
+
+	MountsOnly bool      `json:"mounts_only,omitempty" doc:"Use files and bundle only as the sources of a container's volumes: no variable is set or expanded elsewhere, and no path is relative to the bundle." since:"12"`
+	Log        LogPolicy `json:"log,omitempty" enum:"none,unattached" doc:"With none, the command's output is not stored. With unattached, which supnode run --from sets, it is stored only while no client receives it. Default: all output is stored." since:"12"`
 }
+
+// LogPolicy limits the output of a command that its node stores.
+type LogPolicy string
+
+// The values of LogPolicy.
+const (
+	LogNone       LogPolicy = "none"
+	LogUnattached LogPolicy = "unattached"
+)
 
 // Attach says whether a command waits for a client that supplies its input and reads its output.
 type Attach string
@@ -160,6 +172,9 @@ func (v *validator) execValues(o *object, a *ExecArgs) {
 	if _, err := fmt.Sscanf(a.Terminal, "%dx%d\n", new(uint16), new(uint16)); a.Terminal != "" &&
 		(err != nil || a.Attach != AttachRequired) {
 		o.wrong("terminal", "terminal must be a size such as 80x24, and needs attach: required")
+	}
+	if a.Log != "" && a.Log != LogNone && a.Log != LogUnattached {
+		o.wrong("log", "unknown value %q; use none or unattached", string(a.Log))
 	}
 	if a.Replaces != "" && (!o.roots.image || len(a.Args) == 0) {
 		o.wrong("replaces", "replaces requires image and args")

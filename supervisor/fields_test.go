@@ -71,9 +71,9 @@ func TestShownHasEveryField(t *testing.T) {
 	}
 	var c ChildSpec
 	fill.All(&c, "1")
-	c.Supervisor, c.FlatCommand, c.Restart = nil, nil, Transient
+	c.Supervisor, c.FlatCommand, c.Implied, c.Restart = nil, nil, nil, Transient
 	c.Publish = c.Publish.normalized()
-	check(c, c.Shown(), "Count", "Supervisor", "FlatCommand", "Explicit", "ExplicitRouted")
+	check(c, c.Shown(), "Count", "Supervisor", "FlatCommand", "Explicit", "ExplicitRouted", "Implied")
 
 	var s Spec
 	fill.All(&s, "1")

@@ -53,6 +53,9 @@ type FlatCommand struct {
 	Replaces  json.RawMessage `json:"replaces,omitempty"`
 
 	ArgSecrets json.RawMessage `json:"arg_secrets,omitempty"`
+
+	MountsOnly json.RawMessage `json:"mounts_only,omitempty"`
+	Log        json.RawMessage `json:"log,omitempty"`
 }
 
 // unflattened converts a valid flat command. An invalid one is left for Validate, which can then

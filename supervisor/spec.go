@@ -129,13 +129,14 @@ type ChildSpec struct {
 	Args            []json.RawMessage `json:"args,omitempty" doc:"Arguments of the command or behavior. With behavior: exec, the first is a [Command](#command) and the others are appended to its arguments." cbor:"3,keyasint,omitempty"`
 	Restart         Restart           `json:"restart,omitempty" enum:"permanent,transient,temporary" doc:"Restart type: permanent (the default) restarts after any exit, transient only after a failure, temporary never." cbor:"4,keyasint,omitempty" sub:"true"`
 	Selector        *Selector         `json:"selector,omitempty" doc:"Node selector. Default: the supervisor's selector." cbor:"5,keyasint,omitempty"`
-	ShutdownTimeout *Duration         `json:"shutdown_timeout,omitempty" doc:"Time allowed for a graceful stop before the child is killed. Default: 5s, or 1m with a named volume." cbor:"6,keyasint,omitempty"`
-	InitTimeout     *Duration         `json:"init_timeout,omitempty" doc:"Time allowed for the child to start. Default: 30s, or 1h with a named volume or while a new version has yet to listen for its route." cbor:"7,keyasint,omitempty"`
+	ShutdownTimeout *Duration         `json:"shutdown_timeout,omitempty" doc:"Time allowed for a graceful stop before the child is killed. Default: 30s for a command, 1m with a named volume, or 5s for a Go behavior." cbor:"6,keyasint,omitempty"`
+	InitTimeout     *Duration         `json:"init_timeout,omitempty" doc:"Time allowed for the child to start. Default: 30s, or 1h for a job, with a named volume, or while a new version has yet to listen for its route." cbor:"7,keyasint,omitempty"`
 	Significant     bool              `json:"significant,omitempty" doc:"Whether the child's exit counts towards the supervisor's auto_shutdown." cbor:"8,keyasint,omitempty" sub:"true"`
 	Backoff         *Backoff          `json:"backoff,omitempty" doc:"Delay before restarting after a crash. Default: restart immediately." cbor:"9,keyasint,omitempty"`
 	MaxRetries      *int              `json:"max_retries,omitempty" doc:"Number of consecutive restarts after which a transient child that fails again stays down. Requires backoff and one_for_one. Default: unlimited." cbor:"730,keyasint,omitempty" since:"6" change:"set"`
 	Require         map[string]string `json:"require,omitempty" doc:"Tags that the node must have." cbor:"12,keyasint,omitempty"`
 	MaxPerNode      int               `json:"max_per_node,omitempty" doc:"Maximum number of the supervisor's children on the chosen node, including this one. Default: unlimited." cbor:"13,keyasint,omitempty"`
+	SharedPaths     []string          `json:"shared_paths,omitempty" doc:"Host paths that have the same contents on every node, as with NFS. A container that writes to another host path stays on one node." cbor:"1531,keyasint,omitempty" since:"12,optional" change:"set"`
 	Names           []string          `json:"names,omitempty" doc:"Global names that resolve to the child on any node." cbor:"21,keyasint,omitempty" since:"2" change:"-"`
 	Secrets         map[string]string `json:"secrets,omitempty" doc:"Secrets to deliver, as VARIABLE: SECRET. A command gets environment variables; a behavior calls Context.Secret." cbor:"210,keyasint,omitempty" since:"4"`
 	OnDisconnect    OnDisconnect      `json:"on_disconnect,omitempty" enum:"stop,keep" doc:"Action when the node loses its lease: stop (the default) kills the child and restarts it elsewhere; keep leaves a command running and waits for the node. With a named volume, keep is the default where it is supported." cbor:"120,keyasint,omitempty" since:"3"`
@@ -160,6 +161,8 @@ type ChildSpec struct {
 	Explicit Explicit `json:"-" cbor:"600,keyasint,omitempty" since:"6,optional" change:"set"`
 	// ExplicitRouted is set by WithDefaults, for a child with a route and without a named volume.
 	ExplicitRouted Explicit `json:"-" cbor:"980,keyasint,omitempty" since:"8,optional" change:"set"`
+	// Implied is set by WithDefaults and by the leader. It is nil if nothing is implied.
+	Implied *Implied `json:"-" cbor:"1530,keyasint,omitempty" since:"12,optional" change:"-"`
 
 	*FlatCommand `cbor:"-"`
 }
@@ -170,8 +173,8 @@ type ChildSpec struct {
 type Spec struct {
 	Name          Name         `json:"name,omitempty" doc:"Supervisor name, unique in the cluster. Generated if omitted at start." cbor:"1,keyasint,omitempty" change:"-"`
 	Strategy      Strategy     `json:"strategy,omitempty" enum:"one_for_one,one_for_all,rest_for_one,simple_one_for_one" doc:"Restart strategy. Default: one_for_one." cbor:"2,keyasint,omitempty" change:"-"`
-	Selector      *Selector    `json:"selector,omitempty" doc:"Node selector for the children. Default: local_first." cbor:"3,keyasint,omitempty"`
-	Intensity     *Intensity   `json:"restart_intensity,omitempty" doc:"Limit on the rate of restarts." cbor:"4,keyasint,omitempty"`
+	Selector      *Selector    `json:"selector,omitempty" doc:"Node selector for the children. Default: spread for the replicas of a command, and otherwise local_first." cbor:"3,keyasint,omitempty"`
+	Intensity     *Intensity   `json:"restart_intensity,omitempty" doc:"Limit on the rate of restarts. Default: 3 within 5s; a top-level supervisor of commands without auto_shutdown then waits, and any other stops." cbor:"4,keyasint,omitempty"`
 	StopOrder     StopOrder    `json:"stop_order,omitempty" enum:"reverse,together" doc:"Order in which children stop: reverse (the default) stops one at a time in reverse start order; together stops them concurrently." cbor:"13,keyasint,omitempty" since:"2"`
 	AutoShutdown  AutoShutdown `json:"auto_shutdown,omitempty" enum:"never,any_significant,all_significant" doc:"When the exit of significant children stops the supervisor. Default: never." cbor:"5,keyasint,omitempty"`
 	Children      []ChildSpec  `json:"children,omitempty" doc:"Child specs, in start order." cbor:"6,keyasint,omitempty" change:"-"`
@@ -181,6 +184,7 @@ type Spec struct {
 
 	Compose bool                     `json:"compose,omitempty" doc:"Follow the rules of a Compose project: a child that cannot start leaves the others running, and new volumes go to one node. Requires a top-level one_for_one supervisor." cbor:"730,keyasint,omitempty" since:"6"`
 	Backups map[ChildID]BackupPolicy `json:"backups,omitempty" doc:"How and how often each named volume is backed up, by its name. Default: daily, with the method pause." cbor:"680,keyasint,omitempty" since:"6"`
+	Origin  *Origin                  `json:"origin,omitempty" doc:"Set by supnode apply: where the files of a Compose project are kept." cbor:"1530,keyasint,omitempty" since:"12,optional" change:"-"`
 
 	// EmptySets holds the children with count 0. Prepared sets it. The cluster also keeps the
 	// declarations of a running supervisor's per-node sets here.

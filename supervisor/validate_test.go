@@ -38,7 +38,7 @@ func TestReferenceManifest(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := `{"strategy":"one_for_one","selector":"local_first","restart_intensity":{"max_restarts":3,"within":"5s"},"auto_shutdown":"never",` +
+	want := `{"strategy":"one_for_one","selector":"local_first","restart_intensity":{"max_restarts":3,"within":"5s","exceeded":"wait"},"auto_shutdown":"never",` +
 		`"children":[{"id":"w1","behavior":"exec","args":[{"command":"/bin/true"}],"restart":"permanent","shutdown_timeout":"5s","init_timeout":"30s"}]}`
 	if d := cmp.Diff(want, string(out)); d != "" {
 		t.Errorf("the JSON of the manifest with defaults differs (-want +got):\n%s", d)

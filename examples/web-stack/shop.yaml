@@ -6,7 +6,6 @@ x-pinned: &pinned
   user: "@USER@"
 
 name: shop
-restart_intensity: {exceeded: wait}
 children:
   - id: initdb
     <<: *pinned
@@ -61,7 +60,6 @@ children:
 
   - id: web
     count: 4
-    selector: spread
     after: [db, cache, migrate]
     on_disconnect: keep
     replace_after: 30s

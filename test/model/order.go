@@ -153,6 +153,9 @@ func printChild(c sup.ChildSpec) string {
 func parseSpec(words []string) (sup.Spec, error) {
 	sp, err := parseManifest(words[1:])
 	sp.Name = sup.Name(words[0])
+	if sp.Intensity == nil { // the model follows OTP
+		sp.Intensity = new(sup.DefaultIntensity)
+	}
 	return sp.WithDefaults(), err
 }
 

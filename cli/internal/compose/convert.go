@@ -16,6 +16,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/compose/cause"
 	"github.com/supnode/supnode/cli/internal/compose/classify"
 	"github.com/supnode/supnode/cli/internal/compose/keys"
+	"github.com/supnode/supnode/cli/internal/compose/yamltree"
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/internal/manifest/yamlfile"
 	sup "github.com/supnode/supnode/supervisor"
@@ -34,6 +35,9 @@ type Known struct {
 	// The field compose of x-supnode overrides it.
 	Legacy       bool
 	OmitInactive bool // leave out the services of inactive profiles
+	// Version11 leaves out the fields that need cluster version 12.
+	Version11 bool
+	Origin    *sup.Origin
 }
 
 // Result is a converted project.
@@ -71,6 +75,7 @@ type converter struct {
 	known    Known
 	byName   map[string]*service
 	exposed  []string          // variables whose values are in the manifest
+	runOnce  []string          // the services that do not restart although their files do not say so
 	origins  map[string]string // what each volume was named after
 	refusals yamlfile.Errors
 	warned   map[string]bool
@@ -114,6 +119,10 @@ func (p *Project) convert(known Known, unfit map[string]error) (*Result, error) 
 	if len(c.refusals) > 0 {
 		return &Result{Causes: c.Causes, Volumes: c.Volumes}, c.refusals.Sorted()
 	}
+	if len(c.runOnce) > 0 {
+		c.Notes = append(c.Notes, fmt.Sprintf("these services have no restart policy, so they stay down once they exit, as under Docker: %s; "+
+			"to keep one running, add restart: unless-stopped", strings.Join(c.runOnce, ", ")))
+	}
 	if !known.OmitInactive {
 		children = append(children, c.convertInactive()...)
 	}
@@ -123,6 +132,9 @@ func (p *Project) convert(known Known, unfit map[string]error) (*Result, error) 
 	}
 	manifest := object{{"name", c.Name}, {"selector", "spread"}, {"restart_intensity", object{{"exceeded", sup.ExceededWait}}}}
 	manifest.set("compose", !c.known.Legacy)
+	if !known.Version11 {
+		manifest.set("origin", known.Origin)
+	}
 	if c.origins[hostPathsVolume] == hostPathsOrigin && !c.known.Legacy {
 		manifest.put("backups", object{{hostPathsVolume, object{{"method", sup.BackupOff}}}})
 	}
@@ -180,7 +192,7 @@ func (c *converter) checkProject() {
 	if len(c.services) == 0 { // applying it would remove every service
 		c.refuse(c.at("services"), "the project has no active service; add one, or select a profile with --profile")
 	}
-	c.checkExtension(c.model[extension], []string{extension}, "name", "children", "child_template", "strategy")
+	c.checkExtension(c.model[extension], []string{extension}, "name", "children", "child_template", "strategy", "origin")
 	c.warnOfOverride()
 }
 
@@ -222,7 +234,7 @@ func (s *service) declared(section, name string) {
 }
 
 func withoutAccept(value any) map[string]any {
-	fields, _ := clone(value).(map[string]any)
+	fields, _ := yamltree.Clone(value).(map[string]any)
 	delete(fields, "accept")
 	return fields
 }
@@ -279,18 +291,6 @@ func (c *converter) local(path string) string {
 
 var childField = regexp.MustCompile(`^children\[(\d+)\]\.?(?:args\[0\]\.)?(\w*)`)
 
-// keysOfField lists the keys that a field of a child can come from, if it has another name.
-var keysOfField = map[string][]string{
-	"args": {"command", "entrypoint"}, "command": {"entrypoint"}, "dir": {"working_dir"}, "group": {"user"},
-	"publish": {"ports"}, "ready": {"healthcheck"}, "after": {"depends_on"}, "schedule": {"triggers"},
-	"aliases": {"container_name", "networks"}, "count": {"scale", "deploy"}, "shutdown_timeout": {"stop_grace_period"},
-	"limits": {"deploy", "mem_limit", "cpus", "pids_limit", "ulimits"}, "files": {"volumes", "secrets", "configs"},
-	"image": {"build"}, "env": {"environment", "env_file"}, "env_secret": {"environment", "env_file"}, "bundle": {"volumes"},
-	"reserve": {"deploy", "mem_reservation"}, "update": {"deploy"}, "selector": {"deploy"}, "require": {"deploy"},
-	"per_node": {"deploy"}, "max_retries": {"restart", "deploy"}, "backoff": {"deploy"}, "init_timeout": {"healthcheck"},
-	"no_new_privileges": {"security_opt"}, "tmpfs": {"tmpfs", "volumes"}, "network": {"network_mode", "networks"},
-}
-
 // Locate returns the places in the Compose files that errors in the manifest come from.
 func (r *Result) Locate(fields []sup.FieldError) (located yamlfile.Errors) {
 	for _, e := range fields {
@@ -313,7 +313,7 @@ func (s *service) sourceOf(field string) (at entry, key string) {
 	if found := s.find(s.path(extension, field)...); len(found) > 0 {
 		return found[0], field
 	}
-	for _, key := range append(keysOfField[field], field) {
+	for _, key := range append(keys.OfField[field], field) {
 		if found := s.find(s.path(key)...); len(found) > 0 {
 			return found[0], key
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/supnode/supnode/cli/internal/compose/cause"
+	"github.com/supnode/supnode/cli/internal/compose/classify"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -122,13 +123,18 @@ func (s *service) convertRestart() {
 		return
 	case !always: // a temporary child would vanish with its node
 		s.child.put("restart", sup.Transient)
-		// Unlike Docker, the cluster retries a service that has no policy, unless it is a job.
-		once := policy != "on-failure" && (policy != "" || s.mustComplete())
+		// Unlike Docker, the cluster retries a server that has no policy.
+		isNeeded := s.awaitedAs(types.ServiceConditionStarted) != nil || s.awaitedAs(types.ServiceConditionHealthy) != nil
+		isServer := isNeeded || classify.Serves(s.config, s.extra)
+		once := policy != "on-failure" && (policy != "" || s.mustComplete() || !isServer)
 		if once {
 			retries = 0
 		}
 		if (once || retries > 0) && !s.known.Legacy && s.extra["restart"] == nil {
 			s.child.put("max_retries", retries)
+			if policy == "" && !s.mustComplete() && s.extra["max_retries"] == nil {
+				s.runOnce = append(s.runOnce, s.Name)
+			}
 		}
 	case retries > 0:
 		s.warn(s.place("deploy", "restart_policy"), "max_attempts is ignored unless the condition is on-failure")

@@ -235,9 +235,9 @@ func (s *service) upload(at entry, source, target, mode string) {
 }
 
 // canBundle reports whether a mount can be the child's bundle. With an entrypoint, a bundle would replace the
-// image's working directory.
+// image's working directory, unless it serves only as a mount.
 func (s *service) canBundle() bool {
-	return !s.hasBundle && (s.config.Entrypoint == nil || s.config.WorkingDir != "")
+	return !s.hasBundle && (s.mountsOnly || s.config.Entrypoint == nil || s.config.WorkingDir != "")
 }
 
 func (s *service) mountBundle(from, name, target string) {
@@ -247,8 +247,8 @@ func (s *service) mountBundle(from, name, target string) {
 }
 
 func tooLarge(packed *bundle.Source) error {
-	return fmt.Errorf("%s is too large; a service can mount one large directory or file that is not an archive, and then needs "+
-		"working_dir if it has an entrypoint; put the files in the image or in a volume", packed.Path)
+	return fmt.Errorf("%s is too large; a service can mount one large directory or file that is not an archive; "+
+		"put the files in the image or in a volume", packed.Path)
 }
 
 // mountPacked mounts a directory, and reports whether it is within the child's limits. from is its path or digest.

@@ -51,6 +51,7 @@ type Project struct {
 	model  map[string]any // the same as YAML values, in which unknown keys show
 
 	runInDir  bool     // the shell's $PWD is dir
+	isNamed   bool     // a flag or a variable gives its name
 	envFiles  []string // .env, or the files in its place
 	envAdvice string   // how to create .env, if the project has only a sample
 	git       localdir.Git
@@ -58,6 +59,9 @@ type Project struct {
 
 // Dir returns the directory that the paths of the manifest are relative to.
 func (p *Project) Dir() string { return p.dir }
+
+// NamedAfterDirectory reports whether no flag, variable or file gives the project's name.
+func (p *Project) NamedAfterDirectory() bool { return !p.isNamed && len(p.find("name")) == 0 }
 
 // Config returns the project as compose-go has loaded it. It must not be modified.
 func (p *Project) Config() *types.Project { return p.config }
@@ -158,6 +162,7 @@ func (p *Project) load(ctx context.Context, o Options, details types.ConfigDetai
 	}()
 	env := details.Environment
 	name := cmp.Or(o.Name, env[consts.ComposeProjectName])
+	p.isNamed = name != ""
 	var used *loader.Options
 	p.model, err = loader.LoadModelWithContext(ctx, details, func(l *loader.Options) {
 		l.SetProjectName(cmp.Or(name, loader.NormalizeProjectName(filepath.Base(details.WorkingDir))), name != "")
@@ -173,7 +178,7 @@ func (p *Project) load(ctx context.Context, o Options, details types.ConfigDetai
 	})
 	if err == nil {
 		p.declareVolumes()
-		p.config, err = loader.ModelToProject(clone(p.model).(map[string]any), used, details)
+		p.config, err = loader.ModelToProject(yamltree.Clone(p.model).(map[string]any), used, details)
 	}
 	return err
 }
@@ -198,24 +203,6 @@ func (p *Project) declareVolumes() {
 	written, _ := p.model["volumes"].(map[string]any)
 	maps.Copy(declared, written)
 	p.model["volumes"] = declared
-}
-
-func clone(value any) any {
-	switch value := value.(type) {
-	case map[string]any:
-		copied := make(map[string]any, len(value))
-		for key, v := range value {
-			copied[key] = clone(v)
-		}
-		return copied
-	case []any:
-		copied := slices.Clone(value)
-		for i, v := range value {
-			copied[i] = clone(v)
-		}
-		return copied
-	}
-	return value
 }
 
 // The errors of compose-go have no positions, but most name a path, a service or a key.

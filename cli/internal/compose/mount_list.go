@@ -1,9 +1,12 @@
 package compose
 
 import (
+	"fmt"
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/supnode/supnode/internal/bundle"
 	sup "github.com/supnode/supnode/supervisor"
@@ -17,6 +20,7 @@ type mountList struct {
 	fileTargets []string       // the mounts that are not directories
 	uploaded    bundle.Summary // the total of the directories in files
 	hasBundle   bool
+	mountsOnly  bool // the files and the bundle serve only the mounts
 }
 
 func (l *mountList) hasVolume() bool {
@@ -48,4 +52,18 @@ func (l *mountList) mountName(name, target string) string {
 func (l *mountList) mountFile(target string, file object) {
 	l.fileTargets = append(l.fileTargets, path.Clean(target))
 	l.files.put(l.mountName(slug(target), target), file)
+}
+
+func (l *mountList) mountTmpfs(v types.ServiceVolumeConfig) {
+	var options []string
+	if v.Tmpfs != nil && v.Tmpfs.Size > 0 {
+		options = append(options, fmt.Sprint("size=", int64(v.Tmpfs.Size)))
+	}
+	if v.Tmpfs != nil && v.Tmpfs.Mode > 0 {
+		options = append(options, fmt.Sprintf("mode=%04o", v.Tmpfs.Mode&0o7777))
+	}
+	if v.ReadOnly {
+		options = append(options, "ro")
+	}
+	l.tmpfs = append(l.tmpfs, strings.TrimSuffix(v.Target+":"+strings.Join(options, ","), ":"))
 }

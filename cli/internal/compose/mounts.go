@@ -29,6 +29,8 @@ func (s *service) convertMounts() {
 		}
 	}
 	s.tmpfs = slices.Clone(s.config.Tmpfs)
+	hasOwnFiles := s.extra["files"] != nil || s.extra["bundle"] != nil // they need their variables
+	s.mountsOnly = !hasOwnFiles && !s.known.Legacy && !s.known.Version11
 	for _, v := range s.config.Volumes {
 		at := s.item(v.Target, s.path("volumes")...)
 		switch {
@@ -67,6 +69,7 @@ func (s *service) convertMounts() {
 		}
 	}
 	s.child.set("files", s.files)
+	s.child.set("mounts_only", (len(s.files) > 0 || s.hasBundle) && s.mountsOnly)
 	s.child.set("volumes", s.mounts)
 	s.child.set("tmpfs", s.tmpfs)
 }
@@ -139,20 +142,6 @@ func (s *service) expect(at entry, name, format string, args ...any) {
 
 func (s *service) mountAnonymous(at entry, target string, readOnly bool) {
 	s.mountVolume(at, s.Name+"-"+slug(target), target+" of "+s.Name, target, readOnly)
-}
-
-func (s *service) mountTmpfs(v types.ServiceVolumeConfig) {
-	var options []string
-	if v.Tmpfs != nil && v.Tmpfs.Size > 0 {
-		options = append(options, fmt.Sprint("size=", int64(v.Tmpfs.Size)))
-	}
-	if v.Tmpfs != nil && v.Tmpfs.Mode > 0 {
-		options = append(options, fmt.Sprintf("mode=%04o", v.Tmpfs.Mode&0o7777))
-	}
-	if v.ReadOnly {
-		options = append(options, "ro")
-	}
-	s.tmpfs = append(s.tmpfs, strings.TrimSuffix(v.Target+":"+strings.Join(options, ","), ":"))
 }
 
 var notInName = regexp.MustCompile(`[^\w.-]+`)

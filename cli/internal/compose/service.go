@@ -11,6 +11,7 @@ import (
 
 	"github.com/supnode/supnode/cli/internal/compose/argsecrets"
 	"github.com/supnode/supnode/cli/internal/compose/cause"
+	"github.com/supnode/supnode/cli/internal/compose/classify"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -188,6 +189,11 @@ func (s *service) convertProcess() {
 	s.child.set("tty", c.Tty)
 	s.child.set("stdin_open", c.StdinOpen)
 	s.child.set("shm_size", sup.Size(c.ShmSize))
+	if c.Logging != nil && c.Logging.Driver == "none" && !s.known.Version11 {
+		s.child.put("log", sup.LogNone)
+	} else if !classify.IsDefault(s.values["logging"]) {
+		s.warn(s.place("logging"), "logging is ignored: the nodes keep the output for supnode logs")
+	}
 	signal, _ := sup.ParseSignal(c.StopSignal) // validation explains an unknown one
 	s.child.set("stop_signal", cmp.Or(signal, sup.StopSignal(c.StopSignal)))
 }

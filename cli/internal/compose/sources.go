@@ -2,18 +2,14 @@ package compose
 
 import (
 	"cmp"
-	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"go.yaml.in/yaml/v4"
 
 	"github.com/supnode/supnode/cli/internal/compose/vars"
 	"github.com/supnode/supnode/cli/internal/compose/yamltree"
 	"github.com/supnode/supnode/internal/manifest/yamlfile"
 	"github.com/supnode/supnode/internal/textutil/textfile"
-	sup "github.com/supnode/supnode/supervisor"
 )
 
 // maxExtends bounds the chain of extends that is searched for a position.
@@ -119,58 +115,7 @@ func (s *sources) at(path ...string) entry {
 
 // scalars returns the scalars at and below a path, without those that are overridden.
 func (s *sources) scalars(path ...string) []entry {
-	return s.merged(path[len(path)-1], s.find(path...))
-}
-
-// merged returns the scalars that remain when Compose merges the values of a key, which come with the
-// overriding one first. If in doubt it keeps a scalar, so that no check is skipped.
-func (s *sources) merged(key string, values []entry) (all []entry) {
-	parts := map[string][]entry{}
-	for i, e := range values {
-		switch {
-		case e.Value.Tag == "!reset", e.Value.Tag == "!!null":
-		case key == "env_file", key == "tmpfs", key == "build" && e.Value.Kind == yaml.ScalarNode:
-			all = append(all, e.Scalars()...)
-		case e.Value.Kind == yaml.ScalarNode, key == "command", key == "entrypoint", key == "test":
-			if len(parts) == 0 {
-				return e.Scalars()
-			}
-		case e.Value.Kind == yaml.SequenceNode:
-			for j, n := range slices.Backward(e.Value.Content) {
-				item := entry{File: e.File, Value: cmp.Or(n.Alias, n)}
-				id := cmp.Or(s.identity(key, item), fmt.Sprint(i, " ", j))
-				parts[id] = append(parts[id], item)
-			}
-		default:
-			e.Walk(func(field entry) bool {
-				if field.Key == nil || field.Key.Value == "<<" {
-					return true
-				}
-				parts[field.Key.Value] = append(parts[field.Key.Value], e.Children(field.Key.Value)[0])
-				return false
-			})
-		}
-		if e.HidesEarlier() {
-			break
-		}
-	}
-	for _, id := range sortedKeys(parts) {
-		all = append(all, s.merged(id, parts[id])...)
-	}
-	return all
-}
-
-// identity returns what an element of the list key shares with the elements that it replaces, or "".
-func (s *sources) identity(key string, item entry) (id string) {
-	switch target := item.Children("target"); {
-	case key == "environment" || key == "args":
-		id, _, _ = strings.Cut(s.text(item), "=")
-	case key == "volumes" && len(target) > 0:
-		id = s.text(target[0])
-	case key == "volumes":
-		id = sup.ParseMount(s.text(item)).Target
-	}
-	return id
+	return yamltree.Merged(path[len(path)-1], s.find(path...), s.text)
 }
 
 // item is like at for the element of a list that contains the text.

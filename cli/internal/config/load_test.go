@@ -87,7 +87,7 @@ func TestMinimalConfigGetsDefaults(t *testing.T) {
 	}
 	n := c.Node
 	if n.HeartbeatInterval != 500*time.Millisecond || n.LeaseTTL != 3*time.Second || n.FastFailover != "loopback" || n.EventHistory != 64<<20 ||
-		n.ShutdownTimeout != 30*time.Second || n.RPC.Listen != "127.0.0.1:7101" || n.RPC.Advertise != "127.0.0.1:7101" || n.Exec.Enabled {
+		n.ShutdownTimeout != 0 || n.RPC.Listen != "127.0.0.1:7101" || n.RPC.Advertise != "127.0.0.1:7101" || n.Exec.Enabled {
 		t.Errorf("node: %+v", n)
 	}
 	if c.Admin.Listen != "127.0.0.1:8101" || c.Admin.TLS != nil || c.Log != (Log{Level: "info"}) {

@@ -21,7 +21,7 @@ type nodeBlock struct {
 	DataDir         string            `yaml:"data_dir" doc:"Data directory. It is created with mode 0700 and locked while the node runs. Other users must not have both write and execute permission on an existing directory. Its group may have both only if, after resolving links, a directory above it on the same mount belongs to the node's user and has mode 0700."`
 	Tags            map[string]string `yaml:"tags" doc:"TAG: VALUE pairs for selectors and placement constraints."`
 	Capacity        capacityBlock     `yaml:"capacity" doc:"Resources that commands can reserve on this node."`
-	ShutdownTimeout duration          `yaml:"shutdown_timeout" default:"30s" doc:"Time allowed for moving children to other nodes after SIGTERM. Remaining children are then stopped. Unless you lower it, it is extended up to 90s for commands with a named volume."`
+	ShutdownTimeout duration          `yaml:"shutdown_timeout" doc:"Time allowed for moving or stopping the children after SIGTERM. Without it, they get 30s plus their own timeouts, at most 15m in all. A value of 30s or more is extended up to 90s for children with a named volume."`
 }
 
 type capacityBlock struct {

@@ -78,7 +78,7 @@ func (c *command) restoreVolumes(ctx context.Context, q supervisor.RestoreReques
 		say("warning: %s", warning)
 	}
 	if len(plan.Volumes) == 0 {
-		return c.PrintResult(plan, "nothing to restore: no volume in the repository lacks a usable copy")
+		return errors.Join(c.PrintResult(plan, "nothing to restore: no volume in the repository lacks a usable copy"), notRestored(plan))
 	}
 	if !yes {
 		fmt.Fprint(c.Err, "The restored data lacks all later writes. Type yes to continue: ")
@@ -96,7 +96,15 @@ func (c *command) restoreVolumes(ctx context.Context, q supervisor.RestoreReques
 			say("warning: %s", warning)
 		}
 	}
-	return c.PrintResult(done, "restored "+strings.Join(names, ", "))
+	return errors.Join(c.PrintResult(done, "restored "+strings.Join(names, ", ")), notRestored(plan))
+}
+
+// notRestored returns an error if a restore of all volumes leaves out any that should have a backup.
+func notRestored(plan supervisor.RestorePlan) error {
+	if len(plan.Missing) == 0 {
+		return nil
+	}
+	return fmt.Errorf("not restored: %s; the warnings above say what to do", eventline.Printable(strings.Join(plan.Missing, ", ")))
 }
 
 // runRestore carries out a plan, and cancels it after an interrupt. The request stays open meanwhile, because only

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/cli/internal/compose"
+	"github.com/supnode/supnode/cli/internal/compose/localdir"
 	"github.com/supnode/supnode/cli/internal/compose/masks"
 	"github.com/supnode/supnode/cli/internal/eventline"
 	"github.com/supnode/supnode/cli/internal/session"
@@ -53,6 +54,12 @@ func (c *command) preview(ctx context.Context, cl *httpclient.Client, f *applied
 	}
 	p.known.Legacy = err == nil && !current.Compose
 	p.known.NewVolumes = f.newVolumes
+	origin, originErr := localdir.Origin(p.loaded.Dir())
+	if originErr != nil {
+		return originErr
+	}
+	origin.NamedAfterDirectory = p.loaded.NamedAfterDirectory()
+	p.known.Origin = origin
 	if f.newVolumes && err == nil {
 		if p.known.Uploads, err = c.deployedUploads(ctx, current.Name); err != nil {
 			return err
@@ -90,8 +97,12 @@ func isTooOld(err error) bool {
 func (c *command) askWithFallback(ctx context.Context, cl *httpclient.Client, f *applied) error {
 	p := f.project
 	switch err := f.ask(ctx, cl, true); {
+	case !p.known.Version11 && isTooOld(err):
+		p.known.Version11 = true
 	case !p.known.Legacy && isTooOld(err):
 		p.known.Legacy = true
+	case p.known.Legacy && f.Refused != "" && p.known.Images == nil && len(f.Images) > 0:
+		p.known.Images = f.Images // the cluster cannot tell that it is a project, and may want volumes for the images' paths
 	case err == nil && f.Refused == "", !p.omitInactive(cmp.Or(f.Refused, fmt.Sprint(err))):
 		return err
 	}

@@ -166,6 +166,7 @@ func (c *command) describeSupervisor(ans httpclient.Answer, failed string) error
 			describe.When(s.Intensity.Exceeded == supervisor.ExceededWait, ", then restarts are delayed"))},
 		{"stop order", string(s.StopOrder)},
 		{"rules", describe.When(s.Compose, "Compose project")},
+		{"origin", cmp.Or(s.Origin, new(supervisor.Origin)).String()},
 		{"backups", backupPolicies(s.Backups)},
 		{"retained keys", describe.RetainedKeys(s.RetainedKeys)},
 		{"retained state", describe.RetainedCheckpoints(s.RetainedCheckpoints)},

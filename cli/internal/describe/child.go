@@ -43,6 +43,7 @@ func Child(ch supervisor.ChildInfo) [][2]string {
 		{"schedule", schedule(ch.Schedule)},
 		{"on disconnect", onDisconnect(ch)},
 		{"requires", Tags(ch.Require)},
+		{"shared paths", strings.Join(ch.SharedPaths, " ")},
 		{"names", strings.Join(ch.Names, " ")},
 		{"secrets", Tags(ch.Secrets)},
 		{"replica of", string(ch.ReplicaOf) + When(ch.PerNode, " (per node)")},

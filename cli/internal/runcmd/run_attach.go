@@ -22,6 +22,8 @@ type jobStreams struct {
 	input    *jobInput
 	attach   bool // otherwise the job gets no input, and its output comes from its log
 	terminal bool // the job has a terminal, which is connected to ours instead of input
+	version  int  // of the cluster
+	unlogged bool // the output that reaches this command is not in the log
 }
 
 // planStreams makes the job of f wait for this command to attach, if it can. If it cannot, input is
@@ -32,9 +34,9 @@ func (c *command) planStreams(ctx context.Context, f *childFlags) (jobStreams, e
 		return jobStreams{}, err
 	}
 	if f.interactive && f.exec["tty"] == true {
-		return jobStreams{input: newJobInput(nil, false), terminal: true}, c.planTerminal(f)
+		return jobStreams{input: newJobInput(nil, false), terminal: true, version: version}, c.planTerminal(f)
 	}
-	s := jobStreams{input: newJobInput(c.In, f.interactive)}
+	s := jobStreams{input: newJobInput(c.In, f.interactive), version: version}
 	obstacle := ""
 	switch restart := f.spec["restart"]; {
 	case f.exec["tty"] == true || f.exec["stdin_open"] == true || restart != nil && restart != string(supervisor.Temporary):
@@ -78,12 +80,17 @@ func (c *command) planTerminal(f *childFlags) error {
 	return err
 }
 
+// notAttachedError means that a job has sent none of its output to this command.
+type notAttachedError struct{ error }
+
+func (e notAttachedError) Unwrap() error { return e.error }
+
 // attachJob connects this command's streams to a job that has started, and returns how many bytes of
 // output it has printed. With -o json, all of them go to stderr.
 func (c *command) attachJob(ctx context.Context, k supervisor.Key, input *jobInput) (printed int, err error) {
 	carrier, err := c.OpenConsole(ctx, k, console.ExecRequest{Attach: true})
 	if err != nil {
-		return 0, err
+		return 0, notAttachedError{err}
 	}
 	out, errs := eventline.ForLog(c.jobOutput()), eventline.ForLog(c.Err)
 	var mu sync.Mutex // guards the screens, printed and over

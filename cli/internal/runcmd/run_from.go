@@ -29,7 +29,7 @@ const removeWithin = time.Minute
 // A one-off command takes these fields of a child's spec, and all fields of its command except those
 // that describe the child's own program.
 var (
-	inheritedFields = []string{"secrets", "require", "selector"}
+	inheritedFields = []string{"secrets", "require", "selector", "shared_paths"}
 	programFields   = []string{"command", "args", "ready", "liveness", "watchdog", "normal_exit", "stdin_open", "tty",
 		"stop_signal", "stop_signal_to", "container_port", "attach", "terminal", "replaces"}
 )
@@ -68,6 +68,9 @@ func (c *command) runFrom(ctx context.Context, f *childFlags, streams jobStreams
 		f.entrypoint, command = command[0], command[1:]
 	}
 	streams.input.keepOpen = true
+	if f.exec["attach"] != nil && f.exec["log"] == nil && feature.CommandDefaults.In(streams.version) { // the output may be a dump
+		f.exec["log"], streams.unlogged = supervisor.LogUnattached, true
+	}
 	name := "run-" + strings.ToLower(rand.Text()[:10])
 	j := job{Key: session.ChildKey(name, soleChild)}
 	var body []byte

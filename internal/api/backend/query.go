@@ -157,7 +157,8 @@ func (a *Answer) Export() (sup.Export, error) {
 	if a.Cluster == nil || feature.VolumeDefaults.In(a.Cluster.Version) { // until then, the stored timeouts apply
 		m = m.WithoutVolumeDefaults()
 	}
-	return sup.Export{Manifest: m, ETag: a.ETag}, nil
+	m.Origin = nil // it belongs to the files, not to their export
+	return sup.Export{Manifest: m.Resolved(), ETag: a.ETag}, nil
 }
 
 // Discreet redacts the fields that only operators may see.

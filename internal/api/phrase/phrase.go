@@ -27,3 +27,6 @@ const RouteForms = "use a host name, or an object with a list of hosts and optio
 // SelectorForms describes the selector syntax, for use in error messages.
 const SelectorForms = `a selector is "local_first", "round_robin", "least_loaded", "random", "spread", {"node": NAME}, ` +
 	`{"node": NAME, "fallback": "least_loaded"} or {"custom": NAME}`
+
+// NoLimits begins the reason of a node that cannot enforce a command's limits. The leader recognizes it.
+const NoLimits = "cannot enforce limits on this node"

@@ -32,7 +32,7 @@ func (f *ImageFiles) BypassesEntrypoint(ctx context.Context, a sup.ExecArgs) (bo
 			dirs = []string{cmp.Or(a.Dir, image.Config.WorkingDir)}
 		}
 		return slices.ContainsFunc(dirs, func(dir string) bool {
-			file, failed := f.resolve(ctx, dir+"/"+word)
+			file, failed := f.Resolve(ctx, dir+"/"+word)
 			err = cmp.Or(err, failed)
 			info, failed := os.Lstat(f.root + file)
 			return failed == nil && info.Mode().IsRegular() && info.Mode()&0o111 != 0

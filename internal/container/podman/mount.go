@@ -36,9 +36,9 @@ func (f *ImageFiles) Close() {
 	}
 }
 
-// resolve returns a path in the image without symbolic links, which it follows as a container would. The
+// Resolve returns a path in the image without symbolic links, which it follows as a container would. The
 // path need not exist.
-func (f *ImageFiles) resolve(ctx context.Context, name string) (string, error) {
+func (f *ImageFiles) Resolve(ctx context.Context, name string) (string, error) {
 	if f.root == "" {
 		root, err := run(ctx, "image", "mount", f.Image.ID)
 		if err != nil {
@@ -68,7 +68,7 @@ func (f *ImageFiles) resolve(ctx context.Context, name string) (string, error) {
 
 // Dir returns the location of one of the image's directories on the host, or "" if it does not exist.
 func (f *ImageFiles) Dir(ctx context.Context, name string) (string, error) {
-	resolved, err := f.resolve(ctx, name)
+	resolved, err := f.Resolve(ctx, name)
 	if err != nil {
 		return "", err
 	}
@@ -95,11 +95,11 @@ func (f *ImageFiles) AnonymousVolumes(ctx context.Context, a sup.ExecArgs) []str
 	return slices.DeleteFunc(config.Uncovered(a), func(volume string) bool {
 		return slices.ContainsFunc(a.Volumes, func(text string) bool {
 			target := sup.ParseMount(text).Target
-			v, err := f.resolve(ctx, volume)
+			v, err := f.Resolve(ctx, volume)
 			if err != nil {
 				return true
 			}
-			m, err := f.resolve(ctx, target)
+			m, err := f.Resolve(ctx, target)
 			return err != nil || within(v, m) || within(m, v) && !within(target, volume)
 		})
 	})
@@ -146,7 +146,7 @@ func (f *ImageFiles) User(ctx context.Context, user, group string) (uid, gid int
 
 // lookUp returns the fields of the entry with a name or an ID in a file of accounts, or nil.
 func (f *ImageFiles) lookUp(ctx context.Context, file, key string) []string {
-	resolved, err := f.resolve(ctx, file)
+	resolved, err := f.Resolve(ctx, file)
 	if err != nil {
 		return nil
 	}

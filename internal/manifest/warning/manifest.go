@@ -26,11 +26,8 @@ func Of(written, prepared *sup.Spec, now time.Time) []Warning {
 // manifest for an earlier release can get it.
 func Strict(written, prepared *sup.Spec, now time.Time) []Warning {
 	references, _ := argSecretWarnings(prepared)
-	warnings := List(Setting,
-		slices.Concat(prepared.WarningsAt(now), intensityWarnings(prepared.Name, written),
-			probeWarnings(prepared.Name, written),
-			backupWarnings(prepared), references)...)
-	return append(warnings, List(DataLoss, hostPathWarnings(nil, prepared.Name, written, nil)...)...)
+	return List(Setting, slices.Concat(prepared.WarningsAt(now), intensityWarnings(prepared.Name, written, prepared.Intensity),
+		probeWarnings(prepared.Name, written), backupWarnings(prepared), references)...)
 }
 
 // eachSupervisor visits a manifest and the manifests of its sub-supervisors.
@@ -44,9 +41,13 @@ func eachSupervisor(name sup.Name, spec *sup.Spec, visit func(sup.Name, *sup.Spe
 }
 
 // intensityWarnings names the supervisors in which one crashing command would stop other children,
-// without the manifest having asked for that. spec is as it was written, without defaults.
-func intensityWarnings(name sup.Name, spec *sup.Spec) (warnings []string) {
+// without the manifest having asked for that. spec is as it was written, without defaults, and top is
+// the intensity that it gets.
+func intensityWarnings(name sup.Name, spec *sup.Spec, top *sup.Intensity) (warnings []string) {
 	eachSupervisor(name, spec, func(name sup.Name, s *sup.Spec) {
+		if s == spec && top != nil && top.Waits() {
+			return
+		}
 		if d := sup.DefaultIntensity; s.Intensity == nil && NeedsIntensity(s) && len(warnings) < maxWarningsOfKind {
 			warnings = append(warnings,
 				fmt.Sprintf("%s has the default restart_intensity, so a command that crashes %d times within %s stops all of its "+

@@ -9,7 +9,7 @@ import (
 // startWarnings names the commands whose deploy may go wrong because the manifest does not say how they start.
 // spec is as it was written, without defaults.
 func startWarnings(name sup.Name, spec *sup.Spec) (warnings []string) {
-	if spec.Compose { // its file has neither of the fields that the warnings name
+	if spec.Compose { // its file does not have the field that the warning names
 		return nil
 	}
 	eachSupervisor(name, spec, func(name sup.Name, s *sup.Spec) {
@@ -27,10 +27,6 @@ func startWarning(written sup.ChildSpec) string {
 		return ""
 	}
 	c := written.WithDefaults()
-	if c.IsJob() && written.InitTimeout == nil && !c.HasNamedVolume() {
-		return fmt.Sprintf("is a job without init_timeout, so it is killed after %s; set init_timeout to the longest time that it may take",
-			sup.DefaultInitTimeout)
-	}
 	replicated := c.Count != nil && *c.Count > 1
 	if !replicated || len(c.Publish) == 0 || c.Route != nil { // a route waits for its port
 		return ""

@@ -9,12 +9,10 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-func TestJobsWithoutLimitAndReplicasWithoutProbeGetAdvice(t *testing.T) {
+func TestReplicasWithoutProbeGetAdvice(t *testing.T) {
 	const job, web = `"restart": "transient", "ready": {"exit": true}`, `"port": 5000, "publish": 8000`
 	for fields, want := range map[string]string{
-		job:                             "app/a is a job without init_timeout",
-		job + `, "init_timeout": "30s"`: "",
-		job + `, "volumes": ["data"]`:   "",
+		job:                             "",
 		web:                             "",
 		web + `, "count": 2`:            "app/a has replicas behind a published port",
 		web + `, "count": 2, "ready": {"tcp": "127.0.0.1:${PORT}"}`: "",

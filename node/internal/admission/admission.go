@@ -41,6 +41,7 @@ type Checker struct {
 	Images interface {
 		Pin(context.Context, sup.Spec) (sup.Spec, *sup.Problem)
 		Inspect(sup.Image) (podman.Image, bool)
+		ResolveLinks(context.Context, sup.ImageSource, []string) []string
 		Prefetch(context.Context, []fsm.Start)
 	}
 	Nodes interface {
@@ -61,7 +62,7 @@ const (
 
 // Result is the outcome of the checks.
 type Result struct {
-	Command  fsm.Command         // the request, with its images pinned
+	Command  fsm.Command         // the request, with its images pinned and its implied settings decided
 	Problem  *sup.Problem        // from the first check that refuses the request
 	Warnings []warning.Warning   // from the checks up to that one; only a preview has them all
 	Resolved []sup.ResolvedImage // in a preview, the images that a node has pulled
@@ -72,10 +73,12 @@ type candidate struct {
 	*Checker
 	fsm.Intent
 	Result
-	mode Mode
+	mode      Mode
+	returning bool // the manifest includes the dynamic children that a start brings back
 
 	starts    []fsm.Start
 	hasStarts bool
+	current   map[sup.Key]declaration     // see deployed
 	keptFor   map[sup.Image][]sup.ChildID // in a dry run, the children that keep each recorded image
 }
 
@@ -98,7 +101,7 @@ func (c *Checker) Admit(ctx context.Context, cmd fsm.Command, mode Mode) Result 
 // checkReturningChildren repeats the checks with the dynamic children that a start brings back. It uses
 // another candidate, because these children must not become part of the command's manifest.
 func (r *candidate) checkReturningChildren(ctx context.Context) (p *sup.Problem) {
-	whole := &candidate{Checker: r.Checker, Intent: r.Intent, Result: Result{Command: r.Command}, mode: r.mode}
+	whole := &candidate{Checker: r.Checker, Intent: r.Intent, Result: Result{Command: r.Command}, mode: r.mode, returning: true}
 	r.View(func(s *fsm.State) { whole.Spec, p = s.WithReturningChildren(&r.Command, r.Spec) })
 	if whole.Spec == nil {
 		return p

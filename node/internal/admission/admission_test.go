@@ -50,6 +50,13 @@ type world struct {
 
 func (w *world) Lacks(string) bool { return w.fault == keyMissing }
 
+func (w *world) ResolveLinks(_ context.Context, _ sup.ImageSource, paths []string) (resolved []string) {
+	for _, name := range paths {
+		resolved = append(resolved, strings.Replace(name, "/link", "/data", 1))
+	}
+	return resolved
+}
+
 func (w *world) Value(s *fsm.Secret) ([]byte, error) { return s.Current.Value, nil }
 
 func (w *world) Decrypt(*fsm.Secret) ([]byte, bool) {

@@ -68,8 +68,8 @@ func TestGuardData(t *testing.T) {
 		{db, db + ",new:/data/base", "refused: shop/db would get the new volume shop/new in place of a directory of a", "refused"},
 		{db, "db postgres b:/data", "refused: shop/db would get volume shop/b in place of a", "warned"},
 		{db, "db postgres /srv:/data", "refused: shop/db would get /srv in place of volume a", "warned"},
-		{db, "db postgres a:/other", "refused: shop/db would get volume a at /other", "warned"},
-		{db, "db postgres -", "refused: shop/db would no longer have volume a", "warned"},
+		{db, "db app a:/other", "refused: shop/db would get volume a at /other", "warned"},
+		{db, "db app -", "refused: shop/db would no longer have volume a", "warned"},
 		{db + ",b:/logs", "db postgres b:/data,a:/logs", "refused: shop/db would get volume shop/b in place of a", "warned"},
 		{db, "db /bin/postgres a", "", ""},
 		{db, "web nginx -", "", ""},
@@ -239,6 +239,7 @@ func TestFirstDryRunOfComposeProjectMayLackAnonymousVolumes(t *testing.T) {
 	w.do(bind("db-data", "n1"))
 	w.do(applyLines("db postgres db-data:/data"))
 	next := applyLines("db postgres -")
+	next.ApplyManifest.Spec.Compose = true
 	if preview, real := w.verdict(next, DryRun), w.verdict(next, Submit); !strings.HasPrefix(preview, "warned") || !strings.HasPrefix(real, "refused") {
 		t.Errorf("the dry run gets %q and the apply %q", preview, real)
 	}

@@ -122,6 +122,7 @@ func (r *Runner) restoreDescriptors(t *task, p *savedProcess, h *inplace.Handove
 	if pipe := h.TakeFile(p.Stderr, "stderr"); pipe != nil {
 		t.output.stderr = outputFrom(pipe, -1, noLog{t.output}, t.mask())
 	}
+	t.output.policy = t.program.Log
 	t.output.closeWriteEnd()
 	t.output.tail.restore(p.Tail)
 	if p.Siblings != 0 {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/supnode/supnode/internal/secret"
 	"github.com/supnode/supnode/internal/stream/console"
+	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
 )
 
@@ -22,14 +23,16 @@ const drainFor, drainBytes = time.Second, 4 << 20
 
 // An output is the pipe from a command's stdout and stderr to its log.
 type output struct {
-	read   *os.File
-	write  int // the command's end, -1 once it is handed over; blocking, as commands expect
-	log    outputLog
-	tail   outputTail    // valid after pump returns
-	ended  chan struct{} // closed when pump returns
-	exited atomic.Bool   // finish was called
-	gate   sync.Locker   // held while output is read and passed to the log
-	eof    bool          // pump reads no more; guarded by gate
+	read    *os.File
+	write   int // the command's end, -1 once it is handed over; blocking, as commands expect
+	log     outputLog
+	tail    outputTail    // valid after pump returns
+	ended   chan struct{} // closed when pump returns
+	exited  atomic.Bool   // finish was called
+	gate    sync.Locker   // held while output is read and passed to the log
+	eof     bool          // pump reads no more; guarded by gate
+	policy  sup.LogPolicy
+	relayed atomic.Bool // a client receives the output
 
 	// Only a command with attach has these. stderr is then a second pipe that passes its data to Write.
 	stderr *output
@@ -116,6 +119,10 @@ func (o *output) pump() {
 	if o.client != nil && o.exited.Load() {
 		o.finish() // renews the read deadline, which may have passed during the wait for the client
 	}
+	if o.policy == sup.LogUnattached && stdout != io.Discard {
+		o.relayed.Store(true)
+		stdout, stderr = logAfterLoss{stdout, o}, logAfterLoss{stderr, o}
+	}
 	var other sync.WaitGroup
 	defer other.Wait()
 	if o.stderr != nil {
@@ -164,7 +171,24 @@ func (o *output) copyOnce(fd int, buffer []byte) (int, error) {
 	return n, err
 }
 
+// logAfterLoss writes to a client. Once that is gone, the output goes to the log again.
+type logAfterLoss struct {
+	client io.Writer
+	output *output
+}
+
+func (w logAfterLoss) Write(p []byte) (int, error) {
+	n, err := w.client.Write(p)
+	if err != nil && w.output.relayed.Swap(false) {
+		_, _ = w.output.Write(p[n:])
+	}
+	return n, err
+}
+
 func (o *output) Write(p []byte) (int, error) {
+	if o.policy == sup.LogNone || o.relayed.Load() {
+		return len(p), nil
+	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.tail.add(p)
@@ -176,8 +200,8 @@ type noLog struct{ io.Writer }
 
 func (noLog) Release() {}
 
-// An attachment holds the streams of a command with attach for one client. The output reaches the
-// log in any case, so the command can outlive the client.
+// An attachment holds the streams of a command with attach for one client. The command can outlive
+// the client, because its output then still reaches the log.
 type attachment struct {
 	required     bool
 	stdin, input *os.File             // the command's end of the pipe, and ours

@@ -81,6 +81,17 @@ func (p Program) expand(variables *strings.Replacer) Program {
 	return p
 }
 
+// expandMounts returns a copy of p in which dir replaces a variable at the beginning of its volumes.
+func (p Program) expandMounts(variable, dir string) Program {
+	p.Volumes = slices.Clone(p.Volumes)
+	for i, mount := range p.Volumes {
+		if rest, found := strings.CutPrefix(mount, variable); found {
+			p.Volumes[i] = dir + rest
+		}
+	}
+	return p
+}
+
 // programs returns the command and the programs of its probes.
 func (p *Program) programs() []*string {
 	programs := []*string{&p.Command}

@@ -95,6 +95,9 @@ func (b *taskBundles) locate(p Program, c Config) (Program, Config, error) {
 	if b.err != nil || p.Bundle == "" {
 		return p, c, b.err
 	}
+	if p.MountsOnly {
+		return p.expandMounts("${BUNDLE_DIR}", b.dir), c, nil
+	}
 	p = p.expand(strings.NewReplacer("${BUNDLE_DIR}", b.dir, "${ARCH}", runtime.GOARCH))
 	p.Env["BUNDLE_DIR"] = cmp.Or(p.Env["BUNDLE_DIR"], b.dir)
 	usesEntrypoint := p.Command == "" && p.Dir == "" // an entrypoint expects the image's working directory

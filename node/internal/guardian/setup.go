@@ -70,8 +70,12 @@ func (r *Runner) openOutput(p *preparedTask) (err error) {
 		log.Begin(spawn.Inc)
 	}
 	p.output, err = newOutput(log, p.credentials.mask)
-	if err != nil || p.program.Attach == "" {
+	if err != nil {
 		return err
+	}
+	p.output.policy = p.program.Log
+	if p.program.Attach == "" {
+		return nil
 	}
 	return r.prepareAttachment(p.output, p.program)
 }

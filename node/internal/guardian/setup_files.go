@@ -37,9 +37,13 @@ func (r *Runner) writeFiles(p Program, c Config, spawn agent.Spawn) (_ Program, 
 		return p, "", err
 	}
 	dir = filepath.Join(parent, socketName(&wire.Spawn{Key: spawn.Key, Inc: spawn.Inc})+".files")
-	p = p.expand(strings.NewReplacer(sup.FilesDir, dir))
-	if _, set := p.Env["FILES_DIR"]; !set {
-		p.Env["FILES_DIR"] = dir
+	if p.MountsOnly {
+		p = p.expandMounts(sup.FilesDir, dir)
+	} else {
+		p = p.expand(strings.NewReplacer(sup.FilesDir, dir))
+		if _, set := p.Env["FILES_DIR"]; !set {
+			p.Env["FILES_DIR"] = dir
+		}
 	}
 	c.Logger = hclog.NewNullLogger() // Program.prepare logs the same warnings
 	env, who, err := p.environ(c, spawn)

@@ -77,6 +77,9 @@ func (r *Runner) startable(args []json.RawMessage) error {
 	if err != nil {
 		return err
 	}
+	if err := r.cgroups.Check(p.Limits); err != nil {
+		return err
+	}
 	p, known, err := p.withoutVolumes(r.config)
 	if err != nil || !known {
 		return err

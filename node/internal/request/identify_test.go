@@ -34,13 +34,14 @@ func TestCountHashesAsInEarlierReleases(t *testing.T) {
 
 func TestRoutedChildHashesAsInVersion7(t *testing.T) {
 	web := sup.ChildSpec{ID: "web", Behavior: sup.ExecBehavior, Route: &sup.Route{Hosts: []string{"shop.test"}}}
-	spec := sup.Spec{Name: "shop", Compose: true, Children: []sup.ChildSpec{web}}.WithDefaults() // Compose needs version 6
+	spec := sup.Spec{Name: "shop", Compose: true, Intensity: new(sup.DefaultIntensity), Children: []sup.ChildSpec{web}}
+	spec = spec.WithDefaults() // Compose needs version 6
 	cmd := fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: spec}}
 	r, err := Identify(cmd, "key")
 	if err != nil {
 		t.Fatal(err)
 	}
-	spec.Children[0].ExplicitRouted = 0
+	spec.Children[0].ExplicitRouted, spec.Children[0].Implied = 0, nil
 	encoded, err := rpc.Encode(cmd)
 	if err != nil {
 		t.Fatal(err)

@@ -92,9 +92,9 @@ func TestLongestStop(t *testing.T) {
 		want time.Duration
 	}{
 		"actor":            {sup.ChildSpec{Behavior: "worker", Args: container}, 5 * time.Second},
-		"command":          {sup.ChildSpec{Behavior: sup.ExecBehavior, Args: command}, 5 * time.Second},
+		"command":          {sup.ChildSpec{Behavior: sup.ExecBehavior, Args: command}, 30 * time.Second},
 		"routed command":   {sup.ChildSpec{Behavior: sup.ExecBehavior, Args: command, Route: route}, 40 * time.Second},
-		"container":        {sup.ChildSpec{Behavior: sup.ExecBehavior, Args: container}, 5*time.Minute + 5*time.Second},
+		"container":        {sup.ChildSpec{Behavior: sup.ExecBehavior, Args: container}, 5*time.Minute + 30*time.Second},
 		"routed container": {sup.ChildSpec{Behavior: sup.ExecBehavior, Args: container, Route: route}, 5*time.Minute + 40*time.Second},
 	} {
 		spec := sup.Spec{Children: []sup.ChildSpec{c.spec}}.WithDefaults().Children[0]

@@ -37,6 +37,7 @@ var refusals = []refusal{
 	{rule: "secrets", child: `"secrets": {"A B": "x"}`},
 	{rule: "backoff", child: `"backoff": {"initial": "1h", "max": "1s"}`},
 	{rule: "constraints", child: `"max_per_node": -1`},
+	{rule: "sharedPaths", child: `"shared_paths": ["relative"]`},
 	{rule: "reserve", child: `"reserve": {"memory": "0B"}`},
 	{rule: "disconnect", child: `"replace_after": "1m"`},
 	{rule: "keepAllowed", child: `"on_disconnect": "keep"`, parent: `"auto_shutdown": "any_significant"`},
@@ -77,7 +78,7 @@ var refusals = []refusal{
 var otherMethods = []string{
 	"add", "addKind", "object", "extraArg", "copiesOf", "isolateClaims", "refuseWorkerFields", // they serve other methods
 	"child", "flat", // they check the ID and the form of a child, and call the rules
-	"spec", "static", "simple", "spread", "backups", "backupPolicy", // they check the supervisor
+	"spec", "static", "simple", "spread", "origin", "backups", "backupPolicy", // they check the supervisor
 	"sets",   // it checks fields that JSON cannot set; TestEveryRouteRejectsCollidingIDs covers the IDs of replicas
 	"oneOff", // it applies only to start_child
 }

@@ -84,7 +84,7 @@ func Prepare(cmd fsm.Command) (fsm.Command, error) {
 				},
 			}
 		}
-	case cmd.PutSecret != nil && (cmd.PutSecret.Owner != "" || cmd.PutSecret.DryRun):
+	case cmd.PutSecret != nil && cmd.PutSecret.Owner != "":
 		if put := cmd.PutSecret; put.Name != "" || !sup.ChildID(put.Owner).Valid() {
 			errs = []sup.FieldError{
 				{
@@ -164,7 +164,7 @@ func Identify(cmd fsm.Command, key string) (*fsm.Request, error) {
 	// Earlier releases record neither replica sets nor explicit defaults, and may have seen this request.
 	if key != "" && (cmd.StartSupervisor != nil || cmd.ApplyManifest != nil || cmd.StartChild != nil) {
 		needs, _ := format.Needs(cmd)
-		for _, f := range []feature.Feature{feature.ReplicaSets, feature.VolumeDefaults, feature.ProtectedStarts} {
+		for _, f := range []feature.Feature{feature.ReplicaSets, feature.VolumeDefaults, feature.ProtectedStarts, feature.CommandDefaults} {
 			if f.In(needs) || f == feature.ReplicaSets && cmd.StartChild != nil {
 				continue
 			}

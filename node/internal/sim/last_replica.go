@@ -42,7 +42,7 @@ func (w *World) operatePair() {
 func applyPair(count, version int) fsm.Command {
 	web := sup.ChildSpec{ID: "web", Count: &count, Behavior: behaviorCommand, ShutdownTimeout: new(sup.Duration(200 * millisecond)),
 		Args: sup.Args(sup.ExecArgs{Command: "/web"}, version)}
-	spec, err := sup.Spec{Name: pairSupervisor, Selector: sup.SpreadReplicas, Children: []sup.ChildSpec{web}}.Prepared()
+	spec, err := sup.Spec{Name: pairSupervisor, Intensity: new(sup.DefaultIntensity), Selector: sup.SpreadReplicas, Children: []sup.ChildSpec{web}}.Prepared()
 	if err != nil {
 		panic(err)
 	}

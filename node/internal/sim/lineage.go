@@ -32,7 +32,8 @@ func (w *World) planLineage() {
 	var startOn func(*host)
 	startOn = func(h *host) {
 		c := sup.ChildSpec{ID: "c", Behavior: behaviorCommand, Selector: sup.OnNode(h.name), OnDisconnect: mode}
-		spec := sup.Spec{Name: "lineage", Children: []sup.ChildSpec{c}}
+		c.ShutdownTimeout = new(sup.DefaultShutdownTimeout)
+		spec := sup.Spec{Name: "lineage", Intensity: new(sup.DefaultIntensity), Children: []sup.ChildSpec{c}}
 		start := fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: spec.WithDefaults()}}
 		newRequest(w.people[0], start, func(r fsm.Result, _ int64) {
 			if r.Problem != nil && r.Problem.Code == sup.CodeNoAvailableNode { // h has not registered yet

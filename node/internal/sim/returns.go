@@ -18,7 +18,7 @@ func (w *World) operateZone() {
 		ID: "web", Count: new(zonedReplicas), Behavior: behaviorCommand, Require: map[string]string{zone: lostZone},
 		Args: sup.Args(sup.ExecArgs{Command: "/web"}),
 	}
-	spec, err := sup.Spec{Name: zonedSupervisor, Selector: sup.SpreadReplicas, Children: []sup.ChildSpec{web}}.Prepared()
+	spec, err := sup.Spec{Name: zonedSupervisor, Intensity: new(sup.DefaultIntensity), Selector: sup.SpreadReplicas, Children: []sup.ChildSpec{web}}.Prepared()
 	if err != nil {
 		panic(err)
 	}

@@ -18,9 +18,10 @@ func (w *World) planShutdown() {
 	if !w.plan.Shutdown {
 		return
 	}
-	spec := sup.Spec{Name: shutdownTree, Strategy: pick(w, []sup.Strategy{sup.OneForOne, sup.OneForAll, sup.RestForOne})}
+	spec := sup.Spec{Name: shutdownTree, Intensity: new(sup.DefaultIntensity), Strategy: pick(w, []sup.Strategy{sup.OneForOne, sup.OneForAll, sup.RestForOne})}
 	for i := range 8 {
-		spec.Children = append(spec.Children, sup.ChildSpec{ID: sup.ChildID(fmt.Sprint("c", i)), Behavior: behaviorCommand, Selector: sup.Random})
+		spec.Children = append(spec.Children, sup.ChildSpec{ID: sup.ChildID(fmt.Sprint("c", i)), Behavior: behaviorCommand, Selector: sup.Random,
+			ShutdownTimeout: new(sup.DefaultShutdownTimeout)})
 	}
 	var onShutdown func()
 	if w.plan.Survivors {

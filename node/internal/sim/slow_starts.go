@@ -59,7 +59,7 @@ func applySite(name sup.Name, version string) fsm.Command {
 	web := child("web", version)
 	web.Route = &sup.Route{Hosts: []string{string(name) + ".test"}, Port: 80, TLS: sup.TLSOff}
 	web.Update = &sup.Update{Monitor: new(sup.Duration(0))}
-	spec, err := sup.Spec{Name: name, Selector: sup.SpreadReplicas, Children: []sup.ChildSpec{child("db", "v1"), web}}.Prepared()
+	spec, err := sup.Spec{Name: name, Intensity: new(sup.DefaultIntensity), Selector: sup.SpreadReplicas, Children: []sup.ChildSpec{child("db", "v1"), web}}.Prepared()
 	if err != nil {
 		panic(err)
 	}

@@ -48,6 +48,14 @@ func Healthcheck(config types.ServiceConfig) (h types.HealthCheckConfig, disable
 	return h, h.Disable || len(h.Test) > 0 && h.Test[0] == "NONE"
 }
 
+// Serves reports whether a service has ports, a route or a health check. extra has its fields in x-supnode. The
+// check of its image does not count, because a task often has the image of a web server.
+func Serves(config types.ServiceConfig, extra map[string]any) bool {
+	h, disabled := Healthcheck(config)
+	hasCheck := len(h.Test) > 0 && !disabled || extra["liveness"] != nil
+	return hasCheck || len(config.Ports)+len(config.Expose) > 0 || extra["route"] != nil || extra["publish"] != nil
+}
+
 // IsDefault reports whether a value is false or empty, as in privileged: false.
 func IsDefault(value any) bool {
 	switch v := reflect.ValueOf(value); v.Kind() {

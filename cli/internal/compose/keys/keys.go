@@ -48,7 +48,7 @@ var Rules = func() map[string]Rule {
 	add(Converted, s+"triggers.", "manual schedule schedule.cron schedule.timezone schedule.concurrency schedule.missed_fires", "")
 	add(Cosmetic, s, "depends_on.*.restart", "a service is not restarted when its dependency is")
 	add(Cosmetic, s, "labels label_file annotations", "nothing reads the labels of containers; for HTTP routing, use x-supnode.route")
-	add(Cosmetic, s, "logging", "the nodes keep the output for supnode logs")
+	add(Converted, s, "logging logging.driver logging.options logging.options.*", "")
 	add(Cosmetic, s, "attach develop", "it applies only to docker compose")
 	add(Cosmetic, s, "pull_refresh_after", "apply --pull updates images")
 	add(Cosmetic, s, "cpu_shares mem_swappiness memswap_limit oom_score_adj", "the node's defaults apply")

@@ -74,21 +74,27 @@ func listIgnored(dir string, tracked []string) (ignored []string, err error) {
 var repositoryVariable = regexp.MustCompile(`^GIT_(DIR|WORK_TREE|INDEX_FILE)=`)
 
 func listFiles(dir string, flags ...string) (names []string, err error) {
+	out, err := runGit(dir, append([]string{"ls-files", "-z"}, flags...)...)
+	for name := range strings.FieldsFuncSeq(out, func(r rune) bool { return r == 0 }) {
+		names = append(names, filepath.Clean(name))
+	}
+	return names, err
+}
+
+// runGit returns the output of git in a directory.
+func runGit(dir string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), gitTimeout)
 	defer cancel()
 	// A repository's configuration could name any program as its monitor.
-	cmd := exec.CommandContext(ctx, "git", append([]string{"-c", "core.fsmonitor=false", "ls-files", "-z"}, flags...)...)
+	cmd := exec.CommandContext(ctx, "git", append([]string{"-c", "core.fsmonitor=false"}, args...)...)
 	cmd.Dir, cmd.Env = dir, slices.DeleteFunc(os.Environ(), repositoryVariable.MatchString)
 	cmd.Env = append(cmd.Env, "LC_ALL=C") // only its message tells that there is no repository
 	out, err := cmd.Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		line, _, _ := strings.Cut(string(exit.Stderr), "\n")
-		return nil, fmt.Errorf("%w: %.300s", err, line)
+		return "", fmt.Errorf("%w: %.300s", err, line)
 	} else if err != nil {
-		return nil, err
+		return "", err
 	}
-	for name := range strings.FieldsFuncSeq(string(out), func(r rune) bool { return r == 0 }) {
-		names = append(names, filepath.Clean(name))
-	}
-	return names, nil
+	return string(out), nil
 }

@@ -89,10 +89,12 @@ func (p *planner) addAll(s *fsm.State) error {
 				p.warn("volume %s was deleted and is left out; to get it back, run `supnode volumes restore %[1]s`", k)
 			} else if err := p.addLost(s, k); err != nil {
 				failed = true
+				p.Missing = append(p.Missing, k.String())
 				p.warn("volume %s is left out: %s", k, err)
 			}
 		}
 	}
+	p.Missing = slices.DeleteFunc(p.Missing, func(name string) bool { return p.includes(keyOf(name)) }) // a later group may have it
 	var usable []string
 	for _, v := range s.Volumes("") {
 		switch {
@@ -100,6 +102,9 @@ func (p *planner) addAll(s *fsm.State) error {
 		case p.isUsable(v.Key):
 			usable = append(usable, v.Key.String())
 		default:
+			if policyOf(s, v.Key).Method != sup.BackupOff {
+				p.Missing = append(p.Missing, v.Key.String())
+			}
 			p.warn("volume %s is left out: it has no backup, so keep the disk of %s; to give up its data, "+
 				"stop its children and run `supnode volumes rm %[1]s --yes`", v.Key, v.Node)
 		}

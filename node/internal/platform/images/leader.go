@@ -239,8 +239,12 @@ func (l *Leader) pullOn(ctx context.Context, q pullRequest, n *fsm.Node) (reply 
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		delete(l.waiting, w)
-		if status := l.reported[n.Name]; reply.Failure == "" && q.Image.Pinned() && !slices.Contains(status.Stored, w.image) {
-			status.Stored = append(slices.Clip(status.Stored), w.image) // ahead of the node's next report
+		pulled := w.image
+		if !q.Image.Pinned() {
+			pulled = podman.Key(q.Image + "@" + sup.Image(reply.Digest))
+		}
+		if status := l.reported[n.Name]; reply.Failure == "" && !slices.Contains(status.Stored, pulled) {
+			status.Stored = append(slices.Clip(status.Stored), pulled) // ahead of the node's next report
 			l.reported[n.Name] = status
 		}
 	}()

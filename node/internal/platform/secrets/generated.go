@@ -23,15 +23,19 @@ const (
 	secretSweepInterval = 10 * time.Minute
 )
 
-// answer answers a PutSecret that has an owner with the name of a secret that holds the value.
+// answer answers a PutSecret that has an owner with the name of a secret that holds the value. It also
+// answers the dry run of any other.
 func (s *Service) answer(ctx context.Context, server service.Server, req service.Request) (*fsm.Outcome, error) {
-	if req.Command.PutSecret == nil || req.Command.PutSecret.Name != "" {
+	if put := req.Command.PutSecret; put == nil || put.Name != "" && !put.DryRun {
 		return nil, nil
 	}
 	if err := server.CatchUp(ctx); err != nil {
 		return nil, err
 	}
 	put := *req.Command.PutSecret
+	if put.Name != "" {
+		return &fsm.Outcome{}, s.checkSame(server, put)
+	}
 	var stored []*fsm.Secret
 	server.View(func(state *fsm.State) {
 		stored, put.Name = slices.Collect(state.Secrets()), state.NextSecret(put.Owner)
@@ -67,6 +71,19 @@ func (s *Service) answer(ctx context.Context, server service.Server, req service
 	outcome, err := server.Execute(ctx, req.Envelope)
 	outcome.Secret = put.Name
 	return &outcome, err
+}
+
+// checkSame fails with a conflict if a put would replace another value.
+func (s *Service) checkSame(server service.Server, put fsm.PutSecret) error {
+	stored := lookUp(server, put.Name)
+	if stored == nil {
+		return nil
+	}
+	value, err := s.Value(stored)
+	if err == nil && subtle.ConstantTimeCompare(value, put.Value) != 1 {
+		return &sup.Problem{Code: sup.CodeConflict, Name: put.Name, Detail: fmt.Sprintf("secret %q exists with another value", put.Name)}
+	}
+	return err
 }
 
 // expire deletes the generated secrets that nothing names, until ctx is done.

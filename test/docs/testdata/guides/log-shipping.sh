@@ -18,7 +18,6 @@ script_at greet 'echo hello; printf "%0100000d\n" 4711; exec sleep 1000'
 program /opt/shop/api
 supnode apply --watch 0 - << END
 name: shop
-restart_intensity: {exceeded: wait}
 children:
   - {id: web, count: 1, command: $PWD/greet}
   - {id: api, command: /opt/shop/api, route: {hosts: [shop.example.com], tls: off}}

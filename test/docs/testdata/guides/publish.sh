@@ -8,7 +8,6 @@ supnode stop shop
 
 supnode apply --watch 0 - << 'END'
 name: shop
-restart_intensity: {exceeded: wait} # until the nodes have closed port 6379
 children:
   - {id: db, command: /opt/shop/db, port: 5432}
   - {id: web, command: /opt/shop/web, port: 8000, count: 2}

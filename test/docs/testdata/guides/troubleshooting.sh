@@ -26,14 +26,13 @@ script_at /opt/shop/worker 'until test -e /opt/outage; do sleep 0.2; done; echo 
 cat > good.yaml << 'END'
 name: shop
 selector: {node: n1}
-restart_intensity: {exceeded: wait}
 children:
   - {id: web, command: /opt/shop/web, env: {DATABASE_URL: db}, ready: {after: 3s}}
   - {id: worker, command: /opt/shop/worker, backoff: {}}
   - {id: mail, command: /bin/sleep, args: [1000], selector: {node: n3}}
 END
 supnode apply --watch 0 good.yaml
-echo '{name: reports, children: [{id: worker, command: /opt/shop/worker}]}' | supnode apply --watch 0 -
+echo '{name: reports, restart_intensity: {max_restarts: 3}, children: [{id: worker, command: /opt/shop/worker}]}' | supnode apply --watch 0 -
 
 sed s,/opt/shop/web,/opt/new/web, good.yaml > shop.yaml
 shows 'apply --dry-run'

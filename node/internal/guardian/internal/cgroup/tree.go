@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/supnode/supnode/internal/api/phrase"
 	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
 )
@@ -143,24 +144,32 @@ func (g *Tree) Close() {
 
 // ForCommand creates the cgroup of an incarnation. It returns nil if there are no limits.
 func (g *Tree) ForCommand(l *sup.Limits, inc sup.Incarnation) (*Group, error) {
-	if l == nil || *l == (sup.Limits{OpenFiles: l.OpenFiles}) {
-		return nil, nil
+	if err := g.Check(l); err != nil || !needsGroup(l) {
+		return nil, err
+	}
+	return g.Create(strconv.FormatUint(inc.Token(), 10), *l)
+}
+
+func needsGroup(l *sup.Limits) bool { return l != nil && *l != sup.Limits{OpenFiles: l.OpenFiles} }
+
+// Check returns an error if the node cannot enforce the limits, which may be nil.
+func (g *Tree) Check(l *sup.Limits) error {
+	if !needsGroup(l) {
+		return nil
+	}
+	if g.dir == "" {
+		return fmt.Errorf("%s: %s", phrase.NoLimits, g.why)
 	}
 	for _, c := range []struct {
 		name  string
 		asked bool
 	}{{"memory", l.Memory > 0}, {"cpu", l.CPUs > 0}, {"pids", l.PIDs > 0}} {
-		switch {
-		case g.dir == "":
-			return nil, fmt.Errorf("cannot enforce limits on this node: %s", g.why)
-		case c.asked && !slices.Contains(g.controllers, c.name):
-			return nil,
-				fmt.Errorf(
-					"cannot enforce limits on this node: its cgroup v2 has no controller %s; delegate it, or disable cgroup v1 (systemd.unified_cgroup_hierarchy=1)",
-					c.name)
+		if c.asked && !slices.Contains(g.controllers, c.name) {
+			return fmt.Errorf("%s: its cgroup v2 has no controller %s; delegate it, or disable cgroup v1 (systemd.unified_cgroup_hierarchy=1)",
+				phrase.NoLimits, c.name)
 		}
 	}
-	return g.Create(strconv.FormatUint(inc.Token(), 10), *l)
+	return nil
 }
 
 // parentFor returns the directory for the cgroup of a command. root is the file system.

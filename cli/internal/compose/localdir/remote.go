@@ -1,0 +1,63 @@
+package localdir
+
+import (
+	"cmp"
+	"net/url"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Origin returns the origin of the project in a directory.
+func Origin(dir string) (*sup.Origin, error) {
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return nil, err
+	}
+	resolved, _ := filepath.EvalSymlinks(dir) // the files may have come from a pipe
+	return &sup.Origin{Repository: repository(dir), Directory: cmp.Or(resolved, dir)}, nil
+}
+
+// repository returns the Git remote of a directory followed by its path within the repository, such as
+// github.com/acme/shop/deploy. It returns "" if there is no remote, or Git cannot tell.
+func repository(dir string) string {
+	out, _ := runGit(dir, "remote")
+	remotes := strings.Fields(out)
+	if len(remotes) == 0 {
+		return ""
+	}
+	name := remotes[max(0, slices.Index(remotes, "origin"))]
+	address, err := runGit(dir, "config", "--get", "remote."+name+".url")
+	if err != nil {
+		return ""
+	}
+	within, err := runGit(dir, "rev-parse", "--show-prefix")
+	remote := canonicalRemote(strings.TrimSpace(address))
+	if err != nil || remote == "" {
+		return ""
+	}
+	return path.Join(remote, strings.TrimSuffix(within, "\n"))
+}
+
+// scpRemote matches the short form of an SSH remote, [USER@]HOST:PATH.
+var scpRemote = regexp.MustCompile(`^(?:[^/]*@)?([^/:]+):(.*)$`)
+
+// canonicalRemote returns the host and path of a remote, which its SSH and HTTPS forms share. It returns ""
+// for an invalid URL, in which the credentials cannot be found.
+func canonicalRemote(address string) string {
+	host, location := "", address
+	if strings.Contains(address, "://") {
+		u, err := url.Parse(address)
+		if err != nil {
+			return ""
+		}
+		host, location = u.Hostname(), u.Path
+	} else if m := scpRemote.FindStringSubmatch(address); m != nil {
+		host, location = m[1], m[2]
+	}
+	return path.Clean(strings.TrimSuffix(path.Join(strings.ToLower(host), location), ".git"))
+}

@@ -1,0 +1,110 @@
+package admission
+
+import (
+	"cmp"
+
+	"github.com/supnode/supnode/fsm"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// isWritten reports whether the request brings specs of its own. The others, such as a restart, a scale, a
+// resume or a rollback, use what is stored, so neither a new default nor its refusal applies to them.
+func (r *candidate) isWritten() bool {
+	switch c := r.Command; {
+	case r.returning:
+		return false
+	case c.ApplyManifest != nil:
+		return c.ApplyManifest.Scaled == nil
+	case c.StartChild != nil:
+		return c.StartChild.Spec != nil
+	default:
+		return c.StartSupervisor != nil
+	}
+}
+
+// setSpec replaces the manifest of the request.
+func (r *candidate) setSpec(spec sup.Spec) {
+	r.Spec = &spec
+	switch c := &r.Command; { // the other commands take their specs from the state
+	case c.StartSupervisor != nil:
+		c.StartSupervisor = new(*c.StartSupervisor)
+		c.StartSupervisor.Spec = spec
+	case c.ApplyManifest != nil:
+		c.ApplyManifest = new(*c.ApplyManifest)
+		c.ApplyManifest.Spec = spec
+	case c.StartChild != nil:
+		c.StartChild = new(*c.StartChild)
+		c.StartChild.Spec = &spec.Children[0]
+	}
+}
+
+// A declaration is a worker in a manifest. The replicas of a set share a key.
+type declaration struct {
+	key        sup.Key
+	spec       *sup.ChildSpec
+	selector   sup.Selector // its own, or the one that it inherits
+	replicated bool         // several copies of it can run
+}
+
+// declarations returns the workers of a prepared manifest, including templates and sets without replicas.
+func declarations(manifest *sup.Spec) []declaration {
+	return appendDeclarations(nil, manifest.Name, manifest, declaration{selector: *sup.LocalFirst})
+}
+
+func appendDeclarations(all []declaration, n sup.Name, s *sup.Spec, above declaration) []declaration {
+	add := func(c *sup.ChildSpec, replicated bool) {
+		d := declaration{
+			key: sup.Key{Supervisor: n, Child: c.ManifestID()}, spec: c,
+			selector: *cmp.Or(c.OwnSelector(), s.Selector, &above.selector), replicated: replicated || above.replicated,
+		}
+		if c.Supervisor != nil {
+			all = appendDeclarations(all, n.Sub(c.ID), c.Supervisor, d)
+		} else {
+			all = append(all, d)
+		}
+	}
+	copies := map[sup.ChildID]int{}
+	for i := range s.Children {
+		copies[s.Children[i].ManifestID()]++
+	}
+	for i := range s.Children {
+		c := &s.Children[i]
+		add(c, c.PerNode || copies[c.ManifestID()] > 1)
+	}
+	for i := range s.EmptySets {
+		add(&s.EmptySets[i].Spec, true)
+	}
+	if s.ChildTemplate != nil {
+		add(s.ChildTemplate, true)
+	}
+	return all
+}
+
+// deployed returns the workers that the request's tree has now, or had when it was stopped.
+func (r *candidate) deployed() map[sup.Key]declaration {
+	if r.current == nil {
+		r.current = map[sup.Key]declaration{}
+		r.View(func(s *fsm.State) {
+			manifest, _ := s.Manifest(fsm.VolumeKey(r.Spec.Name, "").Supervisor, 0) // empty if there is none
+			for _, d := range declarations(&manifest) {
+				if _, seen := r.current[d.key]; !seen {
+					r.current[d.key] = d
+				}
+			}
+		})
+	}
+	return r.current
+}
+
+// refuse returns the refusal of a request because of one worker.
+func refuse(k sup.Key, detail string) *sup.Problem {
+	return &sup.Problem{Code: sup.CodeConflict, Supervisor: k.Supervisor, Child: k.Child, Detail: detail}
+}
+
+// String names the worker in a message.
+func (d declaration) String() string {
+	if d.key.Child == "" {
+		return "the child_template of " + string(d.key.Supervisor)
+	}
+	return d.key.String()
+}
