@@ -188,9 +188,7 @@ func TestNothingIsIssuedUnderAReplacedCA(t *testing.T) {
 	await.True(t, "the next second, which is the resolution of certificates", func() bool { return time.Now().Unix() > created })
 	supnode(0, "tls init --dir new n1=10.0.0.1")
 	supnode(0, "context add other --addr https://10.0.0.1:8101 --ca-cert new/ca.pem")
-	original := read("cluster/n1/n1.pem")
 	supnode(0, "tls renew --dir cluster n1") // the context of this cluster still has its CA
-	write("cluster/n1/n1.pem", original)     // one that is younger than the new CA would count as evidence against that CA
 	refuses := func(evidence string) {
 		t.Helper()
 		for _, line := range []string{"init n2=10.0.0.2", "tls renew --dir cluster n1", "tls renew --dir cluster ca", "tls init --dir cluster n3"} {
@@ -216,4 +214,28 @@ func TestNothingIsIssuedUnderAReplacedCA(t *testing.T) {
 	if read("cluster/n2/ca.pem") != read("new/ca.pem") {
 		t.Error("the new host does not trust the new CA")
 	}
+}
+
+func TestLeftoverOfTheOldCAIsNoEvidenceAgainstTheNewOne(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
+	nextSecond := func() { // the resolution of certificates
+		now := time.Now().Unix()
+		await.True(t, "the next second", func() bool { return time.Now().Unix() > now })
+	}
+	supnode := newUser(t)
+	supnode(0, "tls init --dir pki n1")
+	nextSecond()
+	supnode(0, "tls init --dir new n1")
+	nextSecond()
+	supnode(0, "tls init --dir pki n2") // the old CA signs it after the new one was created
+	nextSecond()
+	move := func(files ...string) {
+		for _, file := range files {
+			expect.NoError(t, os.Rename("new/"+file, "pki/"+file))
+		}
+	}
+	move("n1.pem", "n1-key.pem")
+	supnode(1, "tls renew --dir pki n2", "has been replaced", "n1.pem")
+	move("ca.pem", "ca-key.pem")
+	supnode(0, "tls renew --dir pki n1")
 }

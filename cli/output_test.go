@@ -20,7 +20,7 @@ func TestOutputEscapesTerminalControls(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := `ID  LAST EXIT
-a   error (\x1b[2J\ttab \a\u009b31mü)
+a   error (\x1b[2J    tab \a\u009b31mü)
 reason  a\x1b]0;title\a
         b\r
 `

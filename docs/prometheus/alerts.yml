@@ -169,7 +169,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Certificate {{ $labels.certificate }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          description: "Run `supnode init --ssh` with all hosts, or renew it with the tool that issued it. See docs/operating/certificates.md."
+          description: "Run `supnode init --ssh`, or renew it with the tool that issued it. See docs/operating/certificates.md."
 
       - alert: SupnodeReplicasDiverged
         expr: supnode_raft_diverged_peers > 0

@@ -222,7 +222,7 @@ var (
 		Name: "certificate", Severity: Warning, Title: "A certificate of NODE expires",
 		Meaning: "A node's certificate, its admin certificate or its CA expires within 30 days. This becomes critical in the last " +
 			"seven days. A certificate that lasts at most 90 days is critical only once it has expired.",
-		Remedy:    "renew [the certificates](certificates.md#renew-the-certificates) with `supnode init --ssh NAME=ADDR…`, or with the tool that issued them",
+		Remedy:    "renew [the certificates](certificates.md#renew-the-certificates) with `supnode init --ssh`, or with the tool that issued them",
 		OwnRemedy: true,
 		Alerts:    []string{"SupnodeCertificateExpires"},
 	})

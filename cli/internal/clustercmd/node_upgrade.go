@@ -40,6 +40,7 @@ func (c *command) upgradeNodes() *cobra.Command {
 				}
 				hosts = append(hosts, h)
 			}
+			defer ssh.ShareConnections()()
 			targets, err := ssh.InspectUpgrade(ctx, c.Err, plan, hosts) // stdout may be for JSON
 			if err != nil || ssh.DryRun {
 				return err

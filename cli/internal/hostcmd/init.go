@@ -34,10 +34,11 @@ func (c *command) initCluster() *cobra.Command {
 	var o initOptions
 	var containers, useSSH bool
 	cmd := &cobra.Command{
-		Use: "init NAME=ADDR…", Short: "Set up a cluster, or add, change and replace its hosts",
+		Use: "init [NAME=ADDR…]", Short: "Set up a cluster, or add, change and replace its hosts",
 		Long: "With --ssh, inspect the hosts, print a plan, install and start their nodes, and save the connection\n" +
 			"as a context. Run it again to add a host, correct an address, promote agents, replace a lost\n" +
-			"host or renew the certificates, or after a failure. It never removes a host that you leave out.\n\n" +
+			"host or renew the certificates, or after a failure. It never removes a host that you leave out.\n" +
+			"Without hosts, it only renews the certificates of the members that it has set up.\n\n" +
 			"Without --ssh, only save the context and write a directory for each new host, ready to copy to\n" +
 			"/etc/supnode.\n\n" +
 			"ADDR is HOST[:PORT][,HOST…]. Nodes dial the first HOST, on port 7101 by default. This machine\n" +
@@ -45,7 +46,8 @@ func (c *command) initCluster() *cobra.Command {
 			"the others agents.",
 		Example: "  supnode init --ssh --containers n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3\n  supnode init n4=10.0.0.4,n4.example.com",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
+			setsUp := !useSSH || o.asServers || o.ssh.Binaries != nil || cmd.Flags().Changed("containers")
+			if len(args) == 0 && setsUp {
 				return session.Usagef("no hosts given; for example: %s n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3", cmd.CommandPath())
 			}
 			if o.dir == "" {

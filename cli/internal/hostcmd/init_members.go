@@ -119,6 +119,12 @@ func (c *runningCluster) inspect(ctx context.Context, situation *provision.Situa
 		return err
 	}
 	situation.Members, situation.Revoked, situation.EventHistory = all, info.Revoked, info.EventHistory
+	secrets, _ := c.client.Secrets(ctx) // without them, no key is replaced
+	for _, s := range secrets {
+		if s.Key != "" {
+			situation.SecretsKeysInUse = append(situation.SecretsKeysInUse, s.Key)
+		}
+	}
 	for name := range all {
 		if !slices.ContainsFunc(situation.Hosts, func(h provision.Inspected) bool { return h.Name == name }) {
 			situation.Expiring = c.expiring(ctx, all) // only hosts that are not listed need this

@@ -31,12 +31,13 @@ func askHosts(ctx context.Context, targets []*remote.Target, situation *provisio
 		}
 	}
 	var mu sync.Mutex // guards situation
-	situation.SeenUp = map[sup.NodeName]string{}
+	situation.SeenUp, situation.Seen = map[sup.NodeName]string{}, map[sup.NodeName]bool{}
 	return remote.Each(running, func(t *remote.Target) error {
 		m, err := t.Members(ctx)
 		mu.Lock()
 		defer mu.Unlock()
 		for _, n := range m.Nodes {
+			situation.Seen[n.Name] = true
 			if isUp(n) {
 				situation.SeenUp[n.Name] = n.Addr
 			}

@@ -31,6 +31,10 @@ type setup struct {
 	probeURLs []string
 	probeErr  error // why the cluster did not answer
 
+	// onlyRenews is set without hosts, and if a host is down or refused. failures then has the reasons.
+	onlyRenews bool
+	failures   []error
+
 	hasRenewed        bool // this round or an earlier one has installed certificates
 	hasRenewedContext bool
 }
@@ -40,6 +44,7 @@ func (c *command) initOverSSH(ctx context.Context, o initOptions) error {
 	if err := provision.CheckHosts(o.hosts, nil); err != nil {
 		return session.Usagef("%w", err)
 	}
+	defer o.ssh.ShareConnections()()
 	hasRenewed := false
 	for round := range 2 {
 		s := &setup{command: c, options: o, hasRenewed: hasRenewed}
@@ -50,27 +55,42 @@ func (c *command) initOverSSH(ctx context.Context, o initOptions) error {
 		if err != nil && round == 0 {
 			return fmt.Errorf("%w\nNo host was changed", err)
 		}
-		if err != nil || o.ssh.DryRun {
+		if err != nil {
 			return err
 		}
+		if o.ssh.DryRun {
+			return errors.Join(s.failures...)
+		}
 		if err := s.apply(ctx); err != nil {
-			return fmt.Errorf("%w\nCorrect this, and run the same command again", err)
+			return fmt.Errorf("%w\nCorrect this, and run the same command again", errors.Join(append(s.failures, err)...))
 		}
 		hasRenewed = s.hasRenewed
 		if !s.decision.Partial {
-			if err := s.revokedError(); err != nil {
-				return fmt.Errorf("%w\nThe other nodes are up", err)
-			}
-			fmt.Fprintln(c.Out, "All nodes are up.")
-			if !s.plan.First && slices.ContainsFunc(s.decision.Changes, func(c provision.Change) bool { return c.Fresh }) {
-				fmt.Fprintln(c.Out, "To move running children to the new hosts, run `supnode nodes rebalance`.")
-			}
-			c.printNextSteps(s.plan, s.context, s.current, s.targets[0].Host)
-			c.warnOfOverrides()
-			return nil
+			return s.conclude()
 		}
 	}
 	return errors.New("the cluster answers only at times; check `supnode status`, and run the same command again")
+}
+
+// conclude reports the result of the last round.
+func (s *setup) conclude() error {
+	err := errors.Join(append(s.failures, s.revokedError())...)
+	switch {
+	case err != nil && s.onlyRenews:
+		return fmt.Errorf("%w\nThe other hosts have got the certificates that they needed, and nothing else was changed", err)
+	case err != nil:
+		return fmt.Errorf("%w\nThe other nodes are up", err)
+	case s.onlyRenews:
+		fmt.Fprintln(s.Out, "The certificates of these hosts are up to date.")
+		return nil
+	}
+	fmt.Fprintln(s.Out, "All nodes are up.")
+	if !s.plan.First && slices.ContainsFunc(s.decision.Changes, func(c provision.Change) bool { return c.Fresh }) {
+		fmt.Fprintln(s.Out, "To move running children to the new hosts, run `supnode nodes rebalance`.")
+	}
+	s.printNextSteps(s.plan, s.context, s.current, s.targets[0].Host)
+	s.warnOfOverrides()
+	return nil
 }
 
 func (s *setup) warn(warning any) { fmt.Fprintf(s.Err, "supnode: warning: %v\n", warning) }
@@ -92,31 +112,68 @@ func (s *setup) prepare(ctx context.Context) (err error) {
 	if err != nil {
 		return session.Usagef("%w", err)
 	}
-	targets, hosts, err := s.options.ssh.Inspect(ctx, s.plan, s.options.hosts)
-	if err != nil {
-		return err
+	urls, listed := saved.Contexts[s.context].Addrs, s.options.hosts
+	s.onlyRenews = len(listed) == 0
+	if s.onlyRenews {
+		if listed, err = s.recordedHosts(ctx, urls); err != nil {
+			return err
+		}
+	}
+	targets, hosts, inspectErr := s.options.ssh.Inspect(ctx, s.plan, listed)
+	if len(hosts) == 0 {
+		return inspectErr
 	}
 	situation, err := s.plan.Situation(hosts)
 	if err != nil {
 		return err
 	}
-	situation.URLs = saved.Contexts[s.context].Addrs
+	situation.URLs = urls
 	situation.AsServers, situation.Containers = s.options.asServers, s.options.containers
 	situation.Now, situation.HasRenewed = time.Now(), s.hasRenewed
+	if inspectErr != nil && !s.renewDespite(inspectErr, situation) {
+		return inspectErr
+	}
 	s.decision, err = s.decide(ctx, situation, targets)
 	if err != nil {
 		return err
 	}
+	s.failures = append(s.failures, s.decision.Failures...)
 	if err := s.plan.Adopt(s.decision); err != nil {
 		return session.Usagef("%w", err)
 	}
 	if err := s.assignChanges(targets); err != nil {
 		return err
 	}
-	if err := s.revokedError(); err != nil && len(s.targets) == 0 {
+	if err := errors.Join(append(s.failures, s.revokedError())...); err != nil && len(s.targets) == 0 {
 		return err
 	}
 	return s.approveMoves(ctx)
+}
+
+// recordedHosts returns the hosts of a command line that lists none: the members that init has set up or, if the
+// cluster does not answer, the servers among them. The host of a former member may belong to someone else by now.
+func (s *setup) recordedHosts(ctx context.Context, urls []string) ([]provision.Host, error) {
+	var all members
+	if !s.plan.First {
+		cluster, err := s.connect(slices.Concat(urls, s.plan.ServerURLs()))
+		if err != nil {
+			return nil, err
+		}
+		defer cluster.client.Close()
+		all, _ = cluster.members(ctx) // decide explains why it does not answer
+	}
+	hosts, err := s.plan.RecordedHosts(all)
+	if err == nil && len(hosts) == 0 {
+		err = session.Usagef("no hosts given, and %s records none; list them, like n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3", s.plan.Dir)
+	}
+	return hosts, err
+}
+
+// renewDespite reports whether the round continues after a host has failed, in order to renew the others.
+func (s *setup) renewDespite(failure error, situation provision.Situation) bool {
+	s.onlyRenews = s.onlyRenews || s.hasRenewed || situation.NeedsRenewal()
+	s.failures = append(s.failures, failure)
+	return s.onlyRenews
 }
 
 // revokedError returns an error if a listed host stays out of the cluster.
@@ -145,13 +202,18 @@ func (s *setup) decide(ctx context.Context, situation provision.Situation, targe
 	}
 	if s.probeErr != nil {
 		reason := "The cluster does not answer, so this plan only starts it."
-		if session.IsExpired(s.probeErr) {
+		if s.onlyRenews {
+			reason = "The cluster does not answer, so this plan only renews its servers."
+		} else if session.IsExpired(s.probeErr) {
 			reason = "The cluster does not answer with a valid certificate, so this plan only restores its servers."
 		}
 		fmt.Fprintln(s.Out, reason, "Another plan follows when it answers.")
-		if err := askHosts(ctx, targets, &situation); err != nil {
+		if err := askHosts(ctx, targets, &situation); err != nil && !s.renewDespite(err, situation) {
 			return nil, err
 		}
+	}
+	if s.onlyRenews {
+		return provision.DecideRenewal(situation), nil
 	}
 	decision, err := provision.Decide(situation)
 	if errors.Is(err, provision.ErrStillUp) {
@@ -163,6 +225,9 @@ func (s *setup) decide(ctx context.Context, situation provision.Situation, targe
 			}
 			return nil
 		})
+	}
+	if err != nil && !errors.As(err, &provision.UsageError{}) && s.renewDespite(err, situation) {
+		return provision.DecideRenewal(situation), nil
 	}
 	return decision, err
 }
@@ -178,7 +243,10 @@ func (s *setup) assignChanges(targets []*remote.Target) error {
 			continue
 		}
 		i := slices.IndexFunc(s.decision.Changes, func(c provision.Change) bool { return c.Name == t.Name })
-		if i < 0 {
+		if i < 0 && s.onlyRenews {
+			fmt.Fprintf(s.Out, "  %s: leave it out\n", t)
+			continue
+		} else if i < 0 {
 			fmt.Fprintf(s.Out, "  %s: set it up when the cluster answers\n", t)
 			continue
 		}
@@ -225,6 +293,13 @@ func (s *setup) apply(ctx context.Context) (err error) {
 	defer cluster.client.Close()
 	if err := s.startNodes(ctx, cluster); err != nil {
 		return err
+	}
+	switch {
+	case s.onlyRenews && s.decision.Partial:
+		return s.awaitAnswer(ctx, cluster)
+	case s.onlyRenews:
+		running := slices.DeleteFunc(slices.Clone(s.decision.Changes), func(c provision.Change) bool { return c.StaysDown })
+		return cluster.awaitNodes(ctx, running...)
 	}
 	fmt.Fprintln(s.Out, "Checking their ports.")
 	if err := remote.Each(s.targets, func(t *remote.Target) error { return t.CheckPorts(ctx, s.targets) }); err != nil {

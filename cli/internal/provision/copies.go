@@ -1,6 +1,8 @@
 package provision
 
 import (
+	"bytes"
+	"crypto/sha256"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -8,9 +10,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/supnode/supnode/cli/internal/provision/certfile"
 	"github.com/supnode/supnode/internal/host/durable"
+	"github.com/supnode/supnode/internal/secret"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -86,6 +90,9 @@ func (p *Plan) Situation(hosts []Inspected) (Situation, error) {
 	s := Situation{Hosts: hosts, dir: p.Dir, lastServers: p.servers, copies: copies, hasCAKey: exists(p.path(rpc.CAKeyFile))}
 	s.cas, s.renewed = certfile.Read(p.path(rpc.CAFile)), map[sup.NodeName]*x509.Certificate{}
 	_, s.caErr = rpc.LoadCA(p.Dir)
+	keys, _ := os.ReadFile(p.path(secretsFile)) // Adopt reports a missing file if a host needs it
+	ring, _ := secret.ParseKeyring(string(keys))
+	s.secretsKeyIDs, s.secretsKeySum = ring.IDs(), fmt.Sprintf("%x", sha256.Sum256(keys))
 	for _, h := range hosts {
 		s.renewed[h.Name] = p.latestCertificate(h.Name)
 	}
@@ -223,3 +230,10 @@ func (p *Plan) UpdateCopy(c Change) error {
 
 // LoginFile returns the file in a cluster's directory that remembers the USER@HOST of a node that init has started.
 func LoginFile(dir string, name sup.NodeName) string { return filepath.Join(dir, string(name)+".ssh") }
+
+// Login returns the contents of a node's LoginFile. Both results are empty for a new host.
+func (p *Plan) Login(name sup.NodeName) (user, destination string) {
+	saved, _ := os.ReadFile(LoginFile(p.Dir, name))
+	at := bytes.LastIndexByte(saved, '@')
+	return string(saved[:max(at, 0)]), strings.TrimSpace(string(saved[at+1:]))
+}

@@ -129,6 +129,9 @@ func describeRenewal(d *Decision, err error) string {
 	for _, warning := range d.Warnings {
 		lines = append(lines, "warning: "+warning)
 	}
+	for _, failure := range d.Failures {
+		lines = append(lines, fmt.Sprint("failure: ", failure))
+	}
 	return strings.Join(lines, "\n")
 }
 
@@ -240,6 +243,7 @@ func TestDecideRenewals(t *testing.T) {
 		{"due only by the host's clock", 2000, 300, n1, steps{skew(290)}},
 		{"due only by this machine's clock", 2000, 300, n1, steps{localClock(290)}},
 		{"this machine is ahead", 2000, 5, n1, steps{localClock(3)}},
+		{"this machine is a year ahead", 2000, 5, n1, steps{localClock(365)}},
 		{"this machine is two years behind", 2000, 5, n1, steps{localClock(-720)}},
 		{"this machine is ahead, and the CA is due", 5, 5, n1, steps{localClock(3)}},
 		{"the host is years ahead", 2000, 300, n1, steps{skew(4000)}},
@@ -314,6 +318,67 @@ func TestOnlySmallServersOfANewClusterReduceTheHistory(t *testing.T) {
 			if got := strings.Contains(change.config, "\n  event_history: 8MiB "); got != c.want {
 				t.Errorf("%s: %s has event_history: 8MiB = %t, want %t", c.name, change.Name, got, c.want)
 			}
+		}
+	}
+}
+
+// newAged returns a cluster whose nodes' certificates have some days left, with the hosts of a command line.
+func newAged(t *testing.T, days int, line string) *aged {
+	a := &aged{t, situation(t, 3, 1, line)}
+	a.Now = today
+	a.age(2000, days)
+	return a
+}
+
+func TestRenewalAloneChangesNothingElse(t *testing.T) {
+	const renewed = "renew its certificate until 2032-01-01"
+	for name, c := range map[string]struct {
+		days   int
+		line   string
+		change func(*aged)
+		want   string
+	}{
+		"other changes are left out": {5, "n1=10.0.0.1,n1.example.com n4=10.0.0.4 --server", func(a *aged) {
+			a.Hosts[0].Missing, a.Hosts[1].Running = []string{"restic"}, false
+		}, "n1: " + renewed + "\nn4: " + renewed + "\nwarning"},
+		"a reinstalled host": {5, "+n2=10.0.0.2 n1=10.0.0.1", func(*aged) {}, "n1: " + renewed + "\nwarning"},
+		"a removed host":     {5, "n4=10.0.0.4 n1=10.0.0.1", func(a *aged) { delete(a.Members, "n4") }, "n1: " + renewed + "\nwarning"},
+		"expired":            {-5, "n1=10.0.0.1 n4=10.0.0.4", (*aged).stop, "n1: " + renewed + ", start the node\nn4: nothing to change\n"},
+		"expired, and the hosts know that a server was removed": {-5, "n3=10.0.0.3 n1=10.0.0.1", func(a *aged) {
+			a.Members, a.Seen = nil, map[sup.NodeName]bool{"n1": true, "n2": true}
+		}, "n1: " + renewed + "\nwarning"},
+	} {
+		a := newAged(t, c.days, c.line)
+		c.change(a)
+		d := DecideRenewal(a.Situation)
+		if got := describeRenewal(d, nil); !strings.HasPrefix(got, c.want) {
+			t.Errorf("%s: the decision is\n%s\nwant it to begin with\n%s", name, got, c.want)
+		}
+		if got, want := len(d.Failures), strings.Count(c.line, "+"); got != want {
+			t.Errorf("%s: the failures are %v, want %d", name, d.Failures, want)
+		}
+	}
+}
+
+func TestSecretsKeyIsReplacedOnlyByThatOfTheCluster(t *testing.T) {
+	for _, c := range []struct {
+		line, onHost string
+		inUse        []string
+		want         bool
+	}{
+		{"n4=10.0.0.4 --server", "old", []string{"a"}, true},
+		{"n4=10.0.0.4 --server", "ours", []string{"a"}, false},
+		{"n4=10.0.0.4 --server", "old", []string{"a", "unknown"}, false},
+		{"n4=10.0.0.4 --server", "old", nil, false},
+		{"n4=10.0.0.4", "old", []string{"a"}, false},
+		{"n1=10.0.0.1", "old", []string{"a"}, false},
+	} {
+		s := situation(t, 3, 1, c.line)
+		s.secretsKeyIDs, s.secretsKeySum, s.SecretsKeysInUse, s.Hosts[0].SecretsKeySum = []string{"a", "b"}, "ours", c.inUse, c.onHost
+		d, err := Decide(s)
+		expect.NoError(t, err)
+		if got := d.Changes[0].ReplaceSecretsKey; got != c.want {
+			t.Errorf("%s with the key %q, and %v in use: replaced = %t, want %t", c.line, c.onHost, c.inUse, got, c.want)
 		}
 	}
 }

@@ -24,6 +24,7 @@ type Situation struct {
 	Hosts      []Inspected
 	Members    map[sup.NodeName]Member // nil if no cluster answers
 	SeenUp     map[sup.NodeName]string // without Members, the addresses of the members that the listed hosts report as up
+	Seen       map[sup.NodeName]bool   // without Members, all members that the listed hosts report
 	URLs       []string                // of the saved context
 	AsServers  bool
 	Containers *bool // nil lets new hosts follow the servers
@@ -36,12 +37,17 @@ type Situation struct {
 	// Expiring has an entry for each member that has listed its problems: whether a certificate is among them.
 	Expiring   map[sup.NodeName]bool
 	HasRenewed bool // an earlier round of this run has installed certificates
+	// SecretsKeysInUse has the IDs of the keys that encrypt the secrets of the cluster, if it answers.
+	SecretsKeysInUse []string
 
 	dir         string
 	lastServers []server // from the directory, which has none for a new cluster; ignored if the cluster answers
 	copies      map[sup.NodeName]Files
 	hasCAKey    bool
 	logins      []string // the paths of the directory's login files, which show that nodes have run with its keys
+
+	secretsKeyIDs []string // of the directory's secrets.key
+	secretsKeySum string   // the SHA-256 of that file, in hexadecimal
 
 	cas     []*x509.Certificate                // those in the directory's ca.pem; the first belongs to the key
 	caErr   error                              // why the directory cannot sign certificates
@@ -55,6 +61,8 @@ type Decision struct {
 	Partial  bool
 	URLs     []string // for the saved context
 	Warnings []string
+	// Failures are the hosts and the CA that need a certificate and get none. They stop no change.
+	Failures []error
 	// Witnesses are some members that are up and not listed. They can test the new address of a node.
 	Witnesses []sup.NodeName
 	// CAUntil is the date to which the directory's CA is renewed before all other steps, or zero.
@@ -71,20 +79,23 @@ type Change struct {
 	Containers bool
 	MovesFrom  string // the address at which the node is up, if it gets another
 
-	Packages       []string
-	InstallProgram bool
-	Fresh          bool     // copy all files of the node
-	Certify        []string // issue a certificate for these addresses
-	Renewal        Renewal
-	Forget         bool // remove the record of the lost agent of this name
-	Start          bool
-	Restart        bool // which restarts or moves the node's children
-	InTurn         bool // the node is up, so its restart must not overlap with another
-	Reload         bool // restart in place
-	Readmit        bool // replace the server of this name if the node lacks its data
-	Promote        bool
+	Packages          []string
+	InstallProgram    bool
+	Fresh             bool     // copy all files of the node
+	Certify           []string // issue a certificate for these addresses
+	Renewal           Renewal
+	ReplaceSecretsKey bool // on a host that has not joined as a server
+	Forget            bool // remove the record of the lost agent of this name
+	Start             bool
+	Restart           bool // which restarts or moves the node's children
+	InTurn            bool // the node is up, so its restart must not overlap with another
+	Reload            bool // restart in place
+	Readmit           bool // replace the server of this name if the node lacks its data
+	Promote           bool
 	// Minimal means that the change has at most a Renewal and a Start, until the cluster can be asked again.
 	Minimal bool
+	// StaysDown means that the node does not run, and is not started.
+	StaysDown bool
 
 	config          string
 	edits           []edit // that lead to config
@@ -130,6 +141,7 @@ func (c Change) String() string {
 	add(c.Renewal.copied != nil, "install its renewed certificate")
 	add(!c.Renewal.until.IsZero(), "renew its certificate until "+day(c.Renewal.until))
 	add(!c.Fresh && len(settings) > 0, "set "+strings.Join(settings, " and "))
+	add(c.ReplaceSecretsKey, "replace its secrets key")
 	add(c.Forget, "replace the lost agent")
 	add(c.Start, "start the node")
 	add(c.Restart, "restart the node and its children")

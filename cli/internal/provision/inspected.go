@@ -31,6 +31,7 @@ type Inspected struct {
 	CAFile, CertificateFile []byte        // the text of those files in /etc/supnode
 	Skew                    time.Duration // by which its clock is ahead of this machine's
 	Memory                  int64         // in bytes; 0 if unknown
+	SecretsKeySum           string        // the SHA-256 of its secrets.key, if it has one
 
 	Machine    string   // equal for two addresses of one host
 	IPs        []string // those of its interfaces and of its login; empty if unknown

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/supnode/supnode/cli/internal/provision/certfile"
 	"github.com/supnode/supnode/rpc"
 )
@@ -45,9 +47,24 @@ func CheckNotReplaced(dir string, saved map[string]Connection) error {
 			files = append(files, node+".pem")
 		}
 	}
+	var known []*x509.Certificate // every CA that this machine has seen
 	for _, file := range files {
-		if slices.ContainsFunc(certfile.Read(filepath.Join(dir, file)), isNewer) {
-			return replaced(filepath.Join(dir, file) + " comes from a newer CA")
+		known = append(known, certfile.Read(filepath.Join(dir, file))...)
+	}
+	for _, c := range saved {
+		known = append(known, certfile.Parse([]byte(c.CA))...)
+	}
+	for _, file := range files {
+		path := filepath.Join(dir, file)
+		for _, c := range certfile.Read(path) {
+			// The old CA may have signed c after the new one was created, so the issuer's own date decides.
+			issuer := certfile.IssuerOf(c, known)
+			if issuer != nil && isNewer(issuer) {
+				return replaced(path + " comes from a newer CA")
+			}
+			if issuer == nil && isNewer(c) && !arrivedAfter(filepath.Join(dir, rpc.CAKeyFile), path) {
+				return fmt.Errorf("%w. If it comes from an earlier CA instead, delete it", replaced(path+" seems to come from a newer CA"))
+			}
 		}
 	}
 	var evidence error
@@ -61,4 +78,10 @@ func CheckNotReplaced(dir string, saved map[string]Connection) error {
 		}
 	}
 	return evidence
+}
+
+// arrivedAfter reports whether a file was written or moved into its place after another.
+func arrivedAfter(path, other string) bool {
+	var a, b unix.Stat_t
+	return unix.Stat(path, &a) == nil && unix.Stat(other, &b) == nil && a.Ctim.Nano() > b.Ctim.Nano()
 }

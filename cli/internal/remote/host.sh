@@ -58,6 +58,7 @@ inspect() {
   report_file config $etc/supnode.yaml
   report_file certificate "$etc/$node.pem"
   report_file ca $etc/ca.pem
+  [ ! -f $etc/secrets.key ] || report secrets_key "$(sha256sum < $etc/secrets.key | cut -d ' ' -f 1)"
   sed -n 's/^MemTotal: *\([0-9]*\) kB/@memory_kib \1/p' /proc/meminfo
   # Other errors wait for update_files, because a new address, certificate or secrets key may correct them.
   $bin config check $etc/supnode.yaml 2>&1 | sed -n 's/^supnode: //; /: unknown key /s/^/@unknown_key /p'
@@ -140,10 +141,10 @@ stage() {
 # commit FILE... puts staged files in place, and keeps the previous ones as FILE.~N~.
 commit() { for file; do mv --backup=numbered "$etc/$file.new" "$etc/$file"; done; }
 
-# update_files RESTART changes the files of an existing node.
+# update_files RESTART REPLACE_KEY changes the files of an existing node.
 update_files() {
   check_unchanged
-  if [ -e etc/secrets.key ] && [ ! -e $etc/secrets.key ]; then
+  if [ -e etc/secrets.key ] && { $2 || [ ! -e $etc/secrets.key ]; }; then
     stage secrets.key "$node-key.pem"
     commit secrets.key
   fi

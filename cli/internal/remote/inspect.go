@@ -5,9 +5,9 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
-	"os"
 	"os/exec"
 	"os/user"
 	"slices"
@@ -50,9 +50,7 @@ func loginUsers(flag, saved, configured, local string) (users []string) {
 
 func (o Options) newTarget(plan *provision.Plan, h provision.Host) *Target {
 	t := &Target{Host: h, plan: plan, options: o}
-	saved, _ := os.ReadFile(provision.LoginFile(plan.Dir, h.Name)) // a new host has none
-	at := strings.LastIndex(string(saved), "@")
-	t.savedUser, t.savedDestination = string(saved[:max(at, 0)]), strings.TrimSpace(string(saved[at+1:]))
+	t.savedUser, t.savedDestination = plan.Login(h.Name)
 	return t
 }
 
@@ -101,12 +99,14 @@ func (t *Target) resolveAlias(ctx context.Context) (ips []string, err error) {
 }
 
 // Inspect collects the facts about each host, and changes nothing. It takes one host at a time, because ssh
-// may ask about each host's key.
+// may ask about each host's key. Unless the cluster is new, it continues after a failure, and then returns the
+// other hosts with the error.
 func (o Options) Inspect(
 	ctx context.Context, plan *provision.Plan, hosts []provision.Host,
 ) (targets []*Target, all []provision.Inspected, err error) {
 	var names []string
 	var loginIPs [][]string
+	var resolved []*Target
 	for _, h := range hosts {
 		t := o.newTarget(plan, h)
 		ips, err := t.resolveAlias(ctx)
@@ -116,20 +116,24 @@ func (o Options) Inspect(
 		if net.ParseIP(t.Address) == nil {
 			names = append(names, t.Address)
 		}
-		targets, loginIPs = append(targets, t), append(loginIPs, ips)
+		resolved, loginIPs = append(resolved, t), append(loginIPs, ips)
 	}
-	for i, t := range targets {
+	var failures []error
+	for i, t := range resolved {
 		found, err := t.logIn(ctx, fmt.Sprintf("inspect %s %d %d %s",
 			provision.AdminSocket, t.Port, t.AdminPort(), strings.Join(names, " ")))
-		if err != nil {
+		if err != nil && (plan.First || ctx.Err() != nil) {
 			return nil, nil, err
+		} else if err != nil {
+			failures = append(failures, err)
+			continue
 		}
 		t.inspected = map[string][]byte{
 			provision.ConfigFile: found.file("@config"), rpc.CAFile: found.file("@ca"), string(t.Name) + ".pem": found.file("@certificate"),
 		}
-		all = append(all, t.facts(found, loginIPs[i]))
+		targets, all = append(targets, t), append(all, t.facts(found, loginIPs[i]))
 	}
-	return targets, all, nil
+	return targets, all, errors.Join(failures...)
 }
 
 func (t *Target) facts(found reports, loginIPs []string) provision.Inspected {
@@ -139,6 +143,7 @@ func (t *Target) facts(found reports, loginIPs []string) provision.Inspected {
 		Files:           provision.Files{Config: string(found.file("@config")), Certificate: t.plan.Issued(found.file("@certificate"))},
 		CAFile:          found.file("@ca"),
 		CertificateFile: found.file("@certificate"),
+		SecretsKeySum:   found.first("@secrets_key"),
 		Machine:         found.first("@machine"),
 		Unresolved:      found["@unresolved"],
 		UnknownKey:      found.first("@unknown_key"),

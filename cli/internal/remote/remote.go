@@ -35,6 +35,8 @@ type Options struct {
 	User     string
 	Binaries []string
 	DryRun   bool
+
+	sockets string // see ShareConnections
 }
 
 // AddFlags adds the options to a command.
@@ -160,7 +162,7 @@ func (t *Target) Configure(ctx context.Context) error {
 	if t.change.Fresh {
 		_, err = t.run(ctx, fmt.Sprint("copy_files ", t.change.Containers), files)
 	} else if len(uploads) > 0 {
-		_, err = t.run(ctx, fmt.Sprint("update_files ", t.change.Restart), files)
+		_, err = t.run(ctx, fmt.Sprintf("update_files %t %t", t.change.Restart, t.change.ReplaceSecretsKey), files)
 	}
 	if err != nil {
 		return err

@@ -9,7 +9,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
@@ -25,19 +27,44 @@ const (
 	maxErrorOutput = 4 << 10
 	maxOutput      = 8 << 20 // it includes the config file
 
+	// maxIdle ends a shared connection that a killed command has left open.
+	maxIdle = "5m"
+
 	// bootstrap unpacks its input and runs host.sh as root. It means the same to every login shell.
 	bootstrap = `sh -c 's=; test $(id -u) = 0 || s="sudo -n"; $s true && exec $s sh -ec "$1"; ` +
 		`echo "log in as root, or as a user whose sudo needs no password" >&2; exit 1' sh ` +
 		`'d=$(mktemp -d); trap "rm -rf $d" EXIT; cd $d; tar -xzmf -; sh host.sh %s %s'`
 )
 
+// ShareConnections makes all actions on a host use one connection, until closeAll is called. A firewall may refuse
+// more, as "ufw limit ssh" does with the sixth in 30 s.
+func (o *Options) ShareConnections() (closeAll func()) {
+	dir, err := os.MkdirTemp("/tmp", "supnode-ssh") // on macOS, TMPDIR is too long for the path of a socket
+	if err != nil {
+		return func() {} // each action then has its own connection
+	}
+	o.sockets = dir
+	return func() {
+		ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
+		defer cancel()
+		sockets, _ := filepath.Glob(dir + "/*") // the pattern is valid
+		for _, socket := range sockets {
+			_ = exec.CommandContext(ctx, "ssh", "-O", "exit", "-S", socket, "unused").Run() // otherwise it ends after maxIdle
+		}
+		_ = os.RemoveAll(dir)
+	}
+}
+
 // run performs an action of host.sh and returns its reports, even after a failure.
 // The action's words are not quoted, so they must come from provision.ParseHost.
 func (t *Target) run(ctx context.Context, action string, files map[string][]byte) (reports, error) {
 	ctx, cancel := context.WithTimeout(ctx, actionTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "ssh", "-T", "-o", "ConnectTimeout=30", "-o", "ServerAliveInterval=15", "-o", "RemoteCommand=none",
-		"--", t.login(), fmt.Sprintf(bootstrap, t.Name, action))
+	args := []string{"-T", "-o", "ConnectTimeout=30", "-o", "ServerAliveInterval=15", "-o", "RemoteCommand=none"}
+	if dir := t.options.sockets; dir != "" {
+		args = append(args, "-o", "ControlMaster=auto", "-o", "ControlPath="+dir+"/%C", "-o", "ControlPersist="+maxIdle)
+	}
+	cmd := exec.CommandContext(ctx, "ssh", append(args, "--", t.login(), fmt.Sprintf(bootstrap, t.Name, action))...)
 	stdout, stderr := tail{limit: maxOutput}, tail{limit: maxErrorOutput}
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &stdout, &stderr, 10*time.Second
 	stdin, err := cmd.StdinPipe()

@@ -20,7 +20,7 @@ const maxShortLifetime = 90*24*time.Hour + time.Hour
 func ShortLived(from, until time.Time) bool { return until.Sub(from) <= maxShortLifetime }
 
 // RunInit begins the advice for a certificate that expires.
-const RunInit = "run `supnode init --ssh NAME=ADDR…` with all hosts"
+const RunInit = "run `supnode init --ssh`"
 
 // The certificate expiry metric.
 const (

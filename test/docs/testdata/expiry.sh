@@ -8,8 +8,8 @@ await_app() { await '[ "$(supnode ps shop | grep -c " running ")" = 4 ] && visit
 follow_advice() {
   local advice
   advice=$(grep -o 'run `[^`]*`' | sort -u | cut -d '`' -f 2)
-  [ "$advice" = 'supnode init --ssh NAME=ADDR…' ]
-  ${advice/NAME=ADDR…/n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3} 2>&1 | has 'All nodes are up' > init.log || { cat init.log; false; }
+  [ "$advice" = 'supnode init --ssh' ]
+  $advice 2>&1 | has 'are up to date' > init.log || { cat init.log; false; }
   cat init.log
   await_sound
 }

@@ -23,10 +23,10 @@ before=$(certificate 1) revoked=$(certificate 5)
 # Neither a dry run, a missing key nor a wrong clock changes the certificate.
 supnode init --ssh --dry-run n1=10.0.0.1 2>&1 | has 'renew its certificate'
 mv cluster/ca-key.pem .
-supnode init --ssh n1=10.0.0.1 2>&1 | has "the CA's key is needed" | has 'All nodes are up'
+exits 1 supnode init --ssh n1=10.0.0.1 | has "the CA's key is needed"
 mv ca-key.pem cluster
-lie 1 date 'exec /usr/bin/date -d "3 days ago" "$@"'
-supnode init --ssh n1=10.0.0.1 2>&1 | has "the host's clock shows" | has "this machine's shows"
+lie 1 date 'exec /usr/bin/date -d "3 years" "$@"'
+exits 1 supnode init --ssh n1=10.0.0.1 | has "the host's clock shows" | has "this machine's shows"
 on 1 rm /root/date
 [ "$(certificate 1)" = "$before" ]
 
@@ -35,6 +35,16 @@ supnode tls renew --dir cluster n5
 exits 1 supnode init --ssh n1=10.0.0.1 n5=10.0.0.5 | has 'n5: its certificate is revoked' | has 'still need new certificates: n2, n3, n4;'
 await_reporting critical 'n2 n3 n4'
 [ "$(certificate 5)" = "$revoked" ]
+
+# Without hosts, the revoked one is not even asked. A host that is down does not stop the others.
+echo 'exit 1' | on 2 tee /root/.bashrc > /dev/null
+exits 1 supnode init --ssh | has 'n2 (root@10.0.0.2)' | exits 1 grep n5
+await_reporting critical n2
+on 2 rm /root/.bashrc
+logins=$(on 2 journalctl -o cat | grep -c 'Accepted publickey')
+supnode init --ssh | has 'up to date'
+on 2 journalctl -o cat | grep -c 'Accepted publickey' | has $((logins + 1))
+await_sound
 
 # Everything expires. Without the key, the command fails at once. With it, it also starts the nodes that have stopped.
 age_ca 20s 1 2 3 4
@@ -51,4 +61,11 @@ supnode nodes list | grep -cw up | has 4
 [ "$(certificate 5)" = "$revoked" ]
 [ "$(keys 1 2 3 4 5)" = "$first_keys" ]
 supnode init --ssh $servers n4=10.0.0.4 2>&1 | grep -c 'nothing to change' | has 4
+
+# A server that has not joined gets the key of the cluster, and keeps its own as a backup.
+echo sesame | supnode secrets put password
+head -c 32 /dev/urandom | base64 | on 4 install -m 600 /dev/stdin /etc/supnode/secrets.key
+supnode init --ssh --server n4=10.0.0.4 2>&1 | has 'replace its secrets key' | has 'n4 is a server'
+on 4 cat /etc/supnode/secrets.key | cmp - cluster/secrets.key
+on 4 ls /etc/supnode/secrets.key.~1~
 echo passed
