@@ -79,3 +79,18 @@ func TestFullIndexDropsItsOlderHalf(t *testing.T) {
 		t.Errorf("the index has %d bytes, want at most %d", info.Size(), (maxIndexEntries/2+2)*indexEntrySize)
 	}
 }
+
+func TestIncarnationEndsAtSilentOneBeforeRotation(t *testing.T) {
+	l, key := NewLogs(t.TempDir(), LogConfig{MaxSize: 10}, hclog.NewNullLogger()), sup.Key{Supervisor: "cron", Child: "job"}
+	for i, text := range []string{"first\n", "", "third\n"} {
+		w := OpenWriter(l, key)
+		w.BeginIndexed(sup.Incarnation{Gen: 1, Index: uint64(i + 1)})
+		_, _ = w.Write([]byte(text))
+		w.Release()
+		Wait(l)
+	}
+	p, err := l.Read(t.Context(), LogRead{Key: key, Only: &sup.Incarnation{Gen: 1, Index: 1}})
+	if err != nil || string(p.Data) != "first\n" {
+		t.Errorf("the first incarnation printed %q, %v, want only its own line", p.Data, err)
+	}
+}

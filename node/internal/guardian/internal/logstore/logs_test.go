@@ -80,9 +80,8 @@ func TestLogsRotateAndSurviveDiskErrors(t *testing.T) {
 	}
 }
 
-// A sub-supervisor may have an id that is the name of its sibling's log.
 func TestLogsRotateBetweenLines(t *testing.T) {
-	const maxSize = 100
+	const maxSize = 400
 	write := func(text string) (files []string) {
 		dir := t.TempDir()
 		c := OpenWriter(NewLogs(dir, LogConfig{MaxSize: maxSize, MaxFiles: 100}, hclog.NewNullLogger()), sup.Key{Supervisor: "a", Child: "b"})
@@ -103,18 +102,19 @@ func TestLogsRotateBetweenLines(t *testing.T) {
 		}
 		return files
 	}
-	for _, file := range write(strings.Repeat(strings.Repeat("x", 42)+"\n", 20)) {
-		if !strings.HasSuffix(file, "\n") {
-			t.Errorf("a file ends within a line: %q", file)
+	for _, file := range write(strings.Repeat(strings.Repeat("x", 42)+"\n", 50)) {
+		if !strings.HasSuffix(file, "\n") || len(file) > maxSize {
+			t.Errorf("a file ends within a line, or is too long: %q", file)
 		}
 	}
 	for _, file := range write(strings.Repeat("x", 10*maxSize)) {
-		if len(file) > 2*maxSize {
-			t.Errorf("an endless line fills a file with %d bytes, want at most %d", len(file), 2*maxSize)
+		if len(file) > maxSize {
+			t.Errorf("an endless line fills a file with %d bytes, want at most %d", len(file), maxSize)
 		}
 	}
 }
 
+// A sub-supervisor may have an id that is the name of its sibling's log.
 func TestLogPathsAreUnique(t *testing.T) {
 	l := NewLogs(t.TempDir(), LogConfig{}, hclog.NewNullLogger())
 	seen := map[string]sup.Key{}

@@ -317,7 +317,7 @@ func (files logFiles) untilBegin(i int, offset int64, begins []begin, p *LogPage
 				return b.at.Offset
 			}
 			return files[i].size
-		case in == i && b.at.Offset == offset && len(p.Data) > 0:
+		case len(p.Data) > 0 && (in == i && b.at.Offset == offset || p.Incarnation.Less(b.inc)): // or at the end of the last file
 			return offset
 		case len(p.Data) == 0:
 			p.Incarnation = b.inc

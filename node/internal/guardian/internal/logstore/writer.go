@@ -18,8 +18,8 @@ import (
 const (
 	// maxQueued limits the chunks queued per log, and pieceSize the size of each.
 	maxQueued, pieceSize = 8, 32 << 10
-	// maxLineOverrun is how far a full file grows in order to finish its last line.
-	maxLineOverrun = 1 << 20
+	// maxWholeLine is the room that a file keeps for the rest of an unfinished line.
+	maxWholeLine = 1 << 20
 	// stallFor is how long a blocked log may delay a command before output is dropped.
 	stallFor = time.Second
 	// finalOutputWait is how long after a command's exit readers wait for its queued output.
@@ -238,12 +238,14 @@ func (c *Writer) append(p piece, lost int64, why error) (written int, noticed bo
 		}
 	}
 	size, most := int64(len(p.text)), c.logs.config.MaxSize
-	isFull := !p.retry && c.length > 0 && (c.length+size > most || c.times.size() >= max(most, MinLogSize))
+	// Collectors need whole lines, so a file rotates early if it might have no room for the end of one.
+	isFull := c.length+size > most || c.times.size() >= max(most, MinLogSize)
+	isTight := size > 0 && p.text[size-1] != '\n' && c.length+size > most-min(most/8, maxWholeLine)
 	switch lineEnd := bytes.IndexByte(p.text, '\n') + 1; {
-	case !isFull:
+	case p.retry || c.length == 0 || !isFull && !isTight:
 	case c.inLine && 0 < lineEnd && lineEnd < len(p.text):
 		return c.appendSplit(p, lineEnd, lost, why)
-	case c.inLine && c.length+size <= most+min(most, maxLineOverrun): // collectors need whole lines
+	case c.inLine && (!isFull || lineEnd > 0 && c.length+size <= most):
 	default:
 		if err := c.rotate(); err != nil {
 			return 0, false, err
