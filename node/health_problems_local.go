@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -18,7 +19,7 @@ import (
 // ownProblemKinds lists the kinds of problems that belong to no service.
 func (n *Node) ownProblemKinds() []service.ProblemKind {
 	return []service.ProblemKind{
-		service.LocalProblem(health.DiskFull, func() []string { return errorText(diskspace.CheckStart(n.cfg.DataDir, 0)) }),
+		service.LocalProblem(health.DiskFull, n.fullDisk),
 		service.LocalProblem(health.DiskLow, n.lowDisks),
 		{Kind: health.Certificate, Find: n.expiringCertificates},
 		service.LocalProblem(health.Guardian, n.guardianFault),
@@ -39,6 +40,13 @@ func (n *Node) ownProblemKinds() []service.ProblemKind {
 		n.serverProblem(health.DiskStalled, func(s *server) string { return s.stalledWrite(stalledAfter) }),
 		n.serverProblem(health.DiskCorrupt, (*server).recentCorruption),
 	}
+}
+
+func (n *Node) fullDisk() []string {
+	if cause := n.suspension.Load(); cause != nil {
+		return []string{fmt.Sprintf("its server is suspended, and resumes by itself once there is room: %v", *cause)}
+	}
+	return errorText(diskspace.CheckStart(n.cfg.DataDir, 0))
 }
 
 func (n *Node) lowDisks() (found []string) {

@@ -42,7 +42,7 @@ var (
 	})
 	DiskFull = declare(Kind{
 		Name: "disk_full", Severity: Critical, Title: "The disk of NODE is full",
-		Meaning: "The disk of `data_dir` has less than an eighth of its [reserve](integrity.md#disk-usage).",
+		Meaning: "The disk of `data_dir` has less than an eighth of its [reserve](integrity.md#disk-usage), or a server cannot write its log.",
 		Remedy:  "free some space", OwnRemedy: true,
 	})
 	DiskStalled = declare(Kind{

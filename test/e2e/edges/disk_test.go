@@ -59,107 +59,128 @@ func fillDisk(t *testing.T, dir string) (remove func()) {
 	}
 }
 
-// A server with a full or read-only disk exits with the cause and the remedy, and does not start
-// until the disk is fixed. Other nodes' children keep running, and no acknowledged write is lost.
-func TestUnwritableDisk(t *testing.T) {
-	t.Parallel()
-	for what, c := range map[string]struct {
-		spoil   func(t *testing.T, dir string) (mend func())
-		running []string // expected output of the running server
-		start   []string // expected output of a starting server
-	}{
-		"full": {fillDisk, []string{"no space left on device", "free some space"}, []string{"no space left on device", "free some space"}},
-		"read-only": {func(t *testing.T, dir string) func() {
-			remount := func(flags uintptr) error { return unix.Mount("", dir, "", unix.MS_REMOUNT|flags, "") }
-			// The kernel refuses until the stopped node's processes have closed their files.
-			await.Nil(t, "the disk to become read-only", func() error { return remount(unix.MS_RDONLY) })
-			return func() {
-				if err := remount(0); err != nil {
-					t.Fatal(err)
-				}
-			}
-		}, nil, []string{"read-only file system", "remount the file system read-write", dirOf}},
-	} {
-		t.Run(what, func(t *testing.T) {
-			t.Parallel()
-			var disk string
-			w := startCluster(t, func(_ *testCluster, n *cluster.Node) {
-				if n.Name == "n3" {
-					disk = n.Data
-					mount(t, disk, 72)
-				}
-			})
-			ctx := within(t)
-			n3 := w.Node("n3")
-			unharmed := w.undisturbed(t, "n1", "n2")
-			if a := ask(t, "GET", w.url("n3", "/readyz"), ""); !strings.Contains(a.body, "MiB free") {
-				t.Errorf("readyz does not mention the disk: %s", a.body)
-			}
-			if what == "read-only" { // a disk can't be made read-only while files on it are open for writing
-				if err := n3.Term(); err != nil {
-					t.Fatal(err)
-				}
-				if _, err := n3.Wait(ctx); err != nil {
-					t.Fatal(err)
-				}
-			}
-			n3.ExpectExit()
-			mend := c.spoil(t, disk)
-			if what == "full" {
-				for i := range 200 { // until the log needs another page
-					if !n3.Running() {
-						break
-					}
-					child := fmt.Sprintf(`{"id": "filler-%d", "behavior": "exec", "restart": "temporary", "selector": {"node": "n1"}, "args": [{"command": "/bin/true", "env": {"A": %q}}]}`, i, strings.Repeat("x", 200_000))
-					try(ctx, "POST", w.url("n1", "/v1/supervisors/steady/children"), child)
-				}
-				status, err := n3.Wait(ctx)
-				if err != nil || status == 0 {
-					t.Fatalf("the server with the full disk: status %d, %v", status, err)
-				}
-				wantOutput(t, n3.Tail(30), c.running...)
-			}
-			for i, word := range c.start {
-				if word == dirOf {
-					c.start[i] = disk
-				}
-			}
-			for range 2 {
-				refused(t, n3.File, 1, c.start...)
-			}
-			unharmed()
-			if a := ask(t, "POST", w.url("n2", "/v1/supervisors"), `{"name": "meanwhile"}`); a.status != 201 {
-				t.Errorf("a write failed with two of three servers up: %d %s", a.status, a.body)
-			}
-			mend()
-			if err := n3.Start(); err != nil {
-				t.Fatal(err)
-			}
-			if err := w.Ready(ctx, "n3"); err != nil {
-				t.Fatalf("%v\n%s", err, n3.Tail(30))
-			}
-			await.Nil(t, "n3 to catch up", func() error {
-				if a, err := try(ctx, "GET", w.url("n3", "/v1/supervisors/meanwhile?consistency=stale"), ""); err != nil || a.status != 200 {
-					return fmt.Errorf("%d %s, %v", a.status, a.body, err)
-				}
-				return nil
-			})
-			await.Nil(t, "c3 to be back on n3", func() error {
-				if got := w.incarnations(t)["c3"]; !strings.HasPrefix(got, "running on n3") {
-					return errors.New(got)
-				}
-				return nil
-			})
-			unharmed()
-			if trouble, err := w.Trouble(); err != nil || len(trouble) > 0 {
-				t.Errorf("%q, %v", trouble, err)
-			}
-		})
+// startWithDisk starts a cluster in which the data directory of n3 is a disk of its own.
+func startWithDisk(t *testing.T) (w *testCluster, disk string) {
+	w = startCluster(t, func(_ *testCluster, n *cluster.Node) {
+		if n.Name == "n3" {
+			disk = n.Data
+			mount(t, disk, 72)
+		}
+	})
+	if a := ask(t, "GET", w.url("n3", "/readyz"), ""); !strings.Contains(a.body, "MiB free") {
+		t.Errorf("readyz does not mention the disk: %s", a.body)
+	}
+	return w, disk
+}
+
+// awaitBody waits until the answer to a GET contains some text.
+func awaitBody(t *testing.T, url, want string) {
+	t.Helper()
+	await.Nil(t, url+" to answer with "+want, func() error {
+		if a, err := try(within(t), "GET", url, ""); err != nil || !strings.Contains(a.body, want) {
+			return fmt.Errorf("%d %s, %v", a.status, a.body, err)
+		}
+		return nil
+	})
+}
+
+// writeWithoutN3 makes a write that n3 misses. The result waits until n3 is ready and has that write.
+func writeWithoutN3(t *testing.T, w *testCluster) (awaitN3 func()) {
+	if a := ask(t, "POST", w.url("n2", "/v1/supervisors"), `{"name": "meanwhile"}`); a.status != 201 {
+		t.Errorf("a write failed with two of three servers up: %d %s", a.status, a.body)
+	}
+	return func() {
+		if err := w.Ready(within(t), "n3"); err != nil {
+			t.Fatalf("%v\n%s", err, w.Node("n3").Tail(30))
+		}
+		awaitBody(t, w.url("n3", "/v1/status"), `"role":"follower"`)
+		awaitBody(t, w.url("n3", "/v1/supervisors/meanwhile?consistency=stale"), `"running"`)
+		if trouble, err := w.Trouble(); err != nil || len(trouble) > 0 {
+			t.Errorf("%q, %v", trouble, err)
+		}
 	}
 }
 
-// dirOf is a placeholder for the data directory in expected output.
-const dirOf = "DATA_DIR"
+func (w *testCluster) awaitChildOnN3(t *testing.T) {
+	t.Helper()
+	await.Nil(t, "c3 to be back on n3", func() error {
+		if got := w.incarnations(t)["c3"]; !strings.HasPrefix(got, "running on n3") {
+			return errors.New(got)
+		}
+		return nil
+	})
+}
+
+func stop(t *testing.T, n *cluster.Node) {
+	t.Helper()
+	if err := n.Term(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := n.Wait(within(t)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// A full disk suspends only the server, also if it leads and at a start. No child restarts for it.
+func TestFullDisk(t *testing.T) {
+	t.Parallel()
+	w, disk := startWithDisk(t)
+	n3, unharmed := w.Node("n3"), w.undisturbed(t, "n1", "n2", "n3")
+	await.True(t, "n3 to lead", func() bool {
+		return ask(t, "POST", w.url("n1", "/v1/raft/transfer-leadership?to=n3"), "").status == 200
+	})
+	fill := func() (makeRoom func()) {
+		makeRoom = fillDisk(t, disk)
+		for i := 0; !strings.Contains(ask(t, "GET", w.url("n3", "/readyz"), "").body, "suspended"); i++ { // until the log needs another page
+			if i == 200 {
+				t.Fatalf("the server with the full disk is not suspended:\n%s", n3.Tail(30))
+			}
+			child := fmt.Sprintf(`{"behavior": "exec", "restart": "temporary", "selector": {"node": "n1"}, "args": [{"command": "/bin/true", "env": {"A": %q}}]}`, strings.Repeat("x", 100_000))
+			try(within(t), "POST", w.url("n1", "/v1/supervisors"), `{"children": [`+strings.Replace(child, "{", `{"id": "filler", `, 1)+`]}`)
+		}
+		awaitBody(t, w.url("n1", "/v1/problems"), "its server is suspended")
+		awaitBody(t, w.url("n1", "/v1/servers"), "its disk is full")
+		return makeRoom
+	}
+	makeRoom := fill()
+	awaitN3 := writeWithoutN3(t, w)
+	makeRoom()
+	awaitN3()
+	unharmed()
+
+	makeRoom = fill()
+	stop(t, n3)
+	if err := n3.Start(); err != nil {
+		t.Fatal(err)
+	}
+	awaitBody(t, w.url("n3", "/readyz"), "suspended")
+	w.awaitChildOnN3(t)
+	unharmed = w.undisturbed(t, "n1", "n2", "n3")
+	makeRoom()
+	awaitN3()
+	unharmed()
+}
+
+// A server with a read-only disk does not start until the disk is fixed, and names the cause and the remedy.
+func TestReadOnlyDisk(t *testing.T) {
+	t.Parallel()
+	w, disk := startWithDisk(t)
+	n3, unharmed := w.Node("n3"), w.undisturbed(t, "n1", "n2")
+	stop(t, n3)
+	remount := func(flags uintptr) error { return unix.Mount("", disk, "", unix.MS_REMOUNT|flags, "") }
+	// The kernel refuses until the stopped node's processes have closed their files.
+	await.Nil(t, "the disk to become read-only", func() error { return remount(unix.MS_RDONLY) })
+	for range 2 {
+		refused(t, n3.File, 1, "read-only file system", "remount the file system read-write", disk)
+	}
+	awaitN3 := writeWithoutN3(t, w)
+	if err := errors.Join(remount(0), n3.Start()); err != nil {
+		t.Fatal(err)
+	}
+	awaitN3()
+	w.awaitChildOnN3(t)
+	unharmed()
+}
 
 // /readyz fails with an explanation before the disk is full.
 func TestNearlyFullDisk(t *testing.T) {
