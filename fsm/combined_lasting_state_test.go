@@ -102,6 +102,9 @@ func (g *scenario) isDeletionAllowed(t *tree, k sup.Key, e Entry) bool {
 	if g.firstVersion < int(feature.LastingState) && t.Stopped != nil && !t.continues() && g.s.Supervisor(appName).Op != nil {
 		return true // Not judged: a Start that may have been accepted before the upgrade.
 	}
+	if g.s.Supervisor(appName).stopping() && !t.Retains {
+		return true // Not judged: a stop that began before version 3, which retains nothing.
+	}
 	isTemporary := func(c *sup.ChildSpec) bool { return c != nil && c.Restart == sup.Temporary }
 	manifests := g.appliedManifests(t, e)
 	for _, c := range e.Commands {
@@ -193,7 +196,7 @@ func (g *scenario) checkCheckpointsHaveReturned() {
 	t := cmp.Or(g.s.trees.Get(appName), &tree{})
 	for d := range t.removed.keys() {
 		c := g.s.Child(d.Key)
-		if d.Record == nil && c != nil && c.Kept == nil && !c.IsSupervisor() && c.Spec.Behavior == d.Behavior && !c.passive() {
+		if d.Record == nil && c != nil && c.Kept == nil && !c.IsSupervisor() && c.Spec.Behavior == d.Behavior && c.Phase != Unplaced {
 			g.Fatalf("%s has returned without its retained checkpoint", d.Key)
 		}
 	}

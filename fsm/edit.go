@@ -129,6 +129,7 @@ func (tx *txn) requestPlacement(sv *supervisor, c *Child) *Child {
 		tx.startSub(sv, c)
 		return c
 	}
+	tx.claimCheckpoint(sv, c) // a passive or scheduled child may have got another behavior
 	c.Wants, c.Seat = true, tx.nextTicket()
 	sv.wants++
 	tx.wanting.add(c)

@@ -74,10 +74,8 @@ func (tx *txn) attachCheckpoint(sv *supervisor, c *Child) {
 		}
 	} else if t := tx.editTree(topLevel(c.Key.Supervisor)); t != nil && c.Kept == nil {
 		c.Kept = t.detached.take(c.Key).settled()
-		if c.Kept == nil && t.removed.Len() > 0 && !sv.record.isGenerated(c.Key.Child) {
-			c.Kept = t.removed.claim(c.Key, c.Spec.Behavior)
-		}
 		sv.kept += c.Kept.size()
+		tx.claimCheckpoint(sv, c)
 	}
 }
 

@@ -57,6 +57,15 @@ func (t *tree) unclaim(d *detachedCheckpoint) {
 	}
 }
 
+// claimCheckpoint gives the editable worker c, unless it has a checkpoint, the one that is retained for it.
+func (tx *txn) claimCheckpoint(sv *supervisor, c *Child) {
+	t := tx.trees.Get(topLevel(c.Key.Supervisor))
+	if c.Kept == nil && t != nil && t.removed.Len() > 0 && !sv.record.isGenerated(c.Key.Child) {
+		c.Kept = tx.editTree(t.Name).removed.claim(c.Key, c.Spec.Behavior)
+		sv.kept += c.Kept.size()
+	}
+}
+
 // isFirstStart reports whether a failure would undo the addition of c: it or a sub-supervisor above it is in
 // the first start for which a request has asked, or Start is replacing its stopped top-level supervisor.
 func (s *State) isFirstStart(c *Child) bool {
