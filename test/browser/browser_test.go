@@ -121,7 +121,7 @@ func TestFailedSupervisorShowsCause(t *testing.T) {
 	b.sees(".problem .why", "shop/mail crashed: exit status 1. Last output: cannot reach smtp.example.com:25: <b>refused</b>")
 	b.press("shop is down")
 	b.press("Edit")
-	b.sees("main", "shop is stopped. Applying may discard its checkpoints")
+	b.sees("main", "shop is stopped. Applying starts it without its added children")
 	b.press("Overview")
 	b.press("shop/mail")
 	b.sees("h1", "Child shop/mail not found")

@@ -31,7 +31,7 @@ func TestKeepUnderAllFaults(t *testing.T) {
 	if *withTrace {
 		o.Trace = t.Output()
 	}
-	stats, _ := swarm(t, searchSeeds(10, 1000), o)
+	stats, _ := swarm(t, searchSeeds(20, 1000), o)
 	t.Logf("%d resumes, %d abandons, %d releases", stats.Resumes, stats.Abandons, stats.Releases)
 	if min(stats.Resumes, stats.Abandons, stats.Releases) == 0 {
 		t.Error("too little happened to test the rules")

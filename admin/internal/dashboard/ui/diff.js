@@ -8,7 +8,7 @@ const actions = {
   create: ["ok", () => "Create the supervisor"],
   start: ["ok", (child) => `Start ${child}`],
   restart: ["warn", (child) => `Restart ${child}`],
-  stop: ["error", (child) => `Remove ${child} with its names and checkpoint`],
+  stop: ["error", (child) => `Remove ${child} with its names`],
   set: ["busy", (child) => `Update ${child ?? "the supervisor"} without a restart`],
   reorder: ["busy", () => "Change the start order without a restart"],
 };

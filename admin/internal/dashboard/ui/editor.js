@@ -103,7 +103,7 @@ class Editor {
       header,
       (target?.rollout?.status === "running" || target?.mixed_versions) && rolloutPanel(target),
       target?.status === "stopped" && h("p", { class: "warning" },
-        `${target.name} is stopped. Applying may discard its checkpoints; to keep them, resume it first.`),
+        `${target.name} is stopped. Applying starts it without its added children; to keep them, resume it first.`),
       h("div", { class: "editor" },
         h("div", {},
           h("label", { for: "manifest", class: "field" }, "Manifest (YAML or JSON)"),

@@ -46,7 +46,7 @@ function countInput(current) {
     options: () => ({ body: JSON.stringify({ count: wanted }) }),
     fields: () => [
       h("label", { class: "option" }, "Replicas", h("input", { type: "number", min: 0, required: true, ref: (e) => (e.value = current), oninput })),
-      wanted >= 0 && wanted < current && h("p", { class: "warning" }, `This deletes ${count(current - wanted, "replica")}, including checkpoints.`),
+      wanted >= 0 && wanted < current && h("p", { class: "warning" }, `This removes ${count(current - wanted, "replica")}.`),
     ],
   };
 }

@@ -74,5 +74,5 @@ test "$(supnode children alarms list accounts | grep -c alice)" = 0
 # A purge reports the messages that wait for its name, and those that it deletes.
 echo '{name: payroll, children: [{id: payer, behavior: payer, restart: transient}]}' | supnode apply --watch 0 -
 await 'supnode children alarms list payroll | has accounts/bob'
-supnode rm --force accounts 2>&1 | has 'still wait for accounts: 1'
-supnode rm --force payroll 2>&1 | has 'undeliverable durable messages deleted: 1'
+supnode rm --force --yes accounts 2>&1 | has 'still wait for accounts: 1'
+supnode rm --force --yes payroll 2>&1 | has 'undeliverable durable messages deleted: 1'
