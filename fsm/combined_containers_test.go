@@ -32,7 +32,7 @@ var _ = addFeature(combinedFeature{
 			args.Liveness, args.Ready = &sup.Liveness{Healthcheck: true}, &sup.Ready{Healthcheck: true}
 		}
 		if g.s.has(feature.CommandDefaults) && g.oneIn(4) {
-			args.MountsOnly, args.Log = true, sup.LogNone
+			args.MountsOnly, args.Log, args.AccountOf = true, sup.LogNone, "shop"
 		}
 		if g.s.has(feature.Attach) && !args.TTY && !args.StdinOpen && g.oneIn(4) {
 			args.Attach = sup.AttachOptional

@@ -22,6 +22,8 @@ contents:
   - {src: packaging/supnode.yaml, dst: /etc/supnode/supnode.yaml, type: config|noreplace}
   - {src: cli/internal/remote/files/needrestart.conf, dst: /etc/needrestart/conf.d/supnode.conf, type: config|noreplace, packager: deb}
   - {src: cli/internal/remote/files/containers.conf, dst: /usr/share/supnode/containers.conf}
+  - {src: cli/internal/remote/files/accounts.conf, dst: /usr/share/supnode/accounts.conf}
+  - {src: cli/internal/remote/files/setup-accounts, dst: /usr/share/supnode/setup-accounts, file_info: {mode: 0755}}
   # Minimal systems do not install /usr/share/doc.
   - {src: "${BUILT}/THIRD_PARTY_NOTICES", dst: /usr/share/licenses/supnode/THIRD_PARTY_NOTICES, expand: true, file_info: {mode: 0644}}
   - {src: docs, dst: /usr/share/doc/supnode, type: tree}

@@ -40,7 +40,7 @@ type ExecArgs struct {
 	Liveness     *Liveness         `json:"liveness,omitempty" doc:"Liveness probe. Default: none."`
 	Limits       *Limits           `json:"limits,omitempty" doc:"Resource limits for the command and its descendants."`
 	Ready        *Ready            `json:"ready,omitempty" doc:"Readiness condition. Default: ready as soon as the process starts. With a route, it must also listen." since:"2"`
-	User         string            `json:"user,omitempty" doc:"Name or ID of the user to run as. Default: the node's default user." text:"any" since:"2"`
+	User         string            `json:"user,omitempty" doc:"Name or ID of the user to run as. Default: the app's own account, or the node's default user." text:"any" since:"2"`
 	Umask        string            `json:"umask,omitempty" doc:"Umask as an octal string, such as \"022\". Default: the node's umask." want:"a string in quotes, such as \"022\"" since:"2"`
 	StdinOpen    bool              `json:"stdin_open,omitempty" doc:"Keep stdin open instead of connecting it to /dev/null." since:"2"`
 	StopSignalTo StopTarget        `json:"stop_signal_to,omitempty" enum:"group,main" doc:"Recipient of the stop signal: group for all processes, or main for the main process only. Default: group, or main in a container." since:"2"`
@@ -76,6 +76,7 @@ type ExecArgs struct {
 
 	MountsOnly bool      `json:"mounts_only,omitempty" doc:"Use files and bundle only as the sources of a container's volumes: no variable is set or expanded elsewhere, and no path is relative to the bundle." since:"12"`
 	Log        LogPolicy `json:"log,omitempty" enum:"none,unattached" doc:"With none, the command's output is not stored. With unattached, which supnode run --from sets, it is stored only while no client receives it. Default: all output is stored." since:"12"`
+	AccountOf  Name      `json:"account_of,omitempty" doc:"Set by supnode run --from: the app under whose account the command runs. Default: its own." since:"12"`
 }
 
 // LogPolicy limits the output of a command that its node stores.
@@ -175,6 +176,9 @@ func (v *validator) execValues(o *object, a *ExecArgs) {
 	}
 	if a.Log != "" && a.Log != LogNone && a.Log != LogUnattached {
 		o.wrong("log", "unknown value %q; use none or unattached", string(a.Log))
+	}
+	if a.AccountOf != "" && !a.AccountOf.Valid() {
+		o.wrong("account_of", "account_of must be the name of a top-level supervisor")
 	}
 	if a.Replaces != "" && (!o.roots.image || len(a.Args) == 0) {
 		o.wrong("replaces", "replaces requires image and args")

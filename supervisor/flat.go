@@ -53,6 +53,7 @@ type FlatCommand struct {
 	Replaces  json.RawMessage `json:"replaces,omitempty"`
 
 	ArgSecrets json.RawMessage `json:"arg_secrets,omitempty"`
+	AccountOf  json.RawMessage `json:"account_of,omitempty"`
 
 	MountsOnly json.RawMessage `json:"mounts_only,omitempty"`
 	Log        json.RawMessage `json:"log,omitempty"`

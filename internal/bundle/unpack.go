@@ -12,10 +12,10 @@ import (
 	"time"
 )
 
-// unpack extracts an archive into an empty directory, as read-only files. After an error, the caller
-// must remove the directory.
+// unpack extracts an archive into an empty directory, as read-only files that only this user can reach.
+// After an error, the caller must remove the directory.
 func unpack(archive io.Reader, dir string, x *extractor) (Summary, error) {
-	x.mask, x.top, x.uid, x.gid = 0o555, 0o755, -1, -1
+	x.mask, x.top, x.uid, x.gid = 0o555, 0o700, -1, -1
 	checked, ok := archive.(*checkedArchive)
 	if !ok {
 		return extract(summarize, walkTar(archive), dir, x)

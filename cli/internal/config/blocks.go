@@ -345,6 +345,7 @@ func (l *loader) exec() {
 	l.notZero("exec.logs.max_total", int64(in.Logs.MaxTotal), "at least 1MiB, or leave it out")
 	l.out.Node.Exec = node.ExecConfig{Enabled: in.Enabled, Isolation: in.Isolation,
 		Allow: in.Allow, DenyEnv: in.DenyEnv, Users: in.Users, Cgroup: in.Cgroup,
+		Accounts: os.Getenv(envAccounts), InheritEnv: in.InheritEnv,
 		Containers: node.ContainersConfig(in.Containers),
 		Uploads:    l.abs("exec.uploads", in.Uploads),
 		Volumes:    l.abs("exec.volumes", in.Volumes),
@@ -356,6 +357,12 @@ func (l *loader) exec() {
 	l.out.Node.Exec.MemoryReserve = l.memoryReserve(in.MemoryReserve)
 	if err := backend.CheckDenyEnv(in.DenyEnv); err != nil {
 		l.errorf("exec.deny_env", "%s", err)
+	}
+	if backend.CheckDenyEnv(in.InheritEnv) != nil {
+		l.errorf("exec.inherit_env", "each entry must be the name of a variable, or a glob such as JAVA_*")
+	}
+	if slices.Index(in.Users, AutoUser) > 0 {
+		l.errorf("exec.users", "%s must be the first entry", AutoUser)
 	}
 	switch {
 	case !in.Enabled && len(in.Allow) > 0:
@@ -371,6 +378,13 @@ func (l *loader) exec() {
 			"…]")
 	}
 }
+
+// envAccounts is set by the drop-in that makes the packaged service root. Its config file then needs no change, and
+// means the same as before if the node is started in another way.
+const envAccounts = "SUPNODE_ACCOUNTS"
+
+// AutoUser is the entry of exec.users that stands for the account of each app.
+const AutoUser = "auto"
 
 // isLiteral reports whether a glob names one command.
 func isLiteral(glob string) bool { return !strings.ContainsAny(glob, `*?[\`) }

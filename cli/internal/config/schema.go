@@ -74,15 +74,17 @@ type publishBlock struct {
 }
 
 type execBlock struct {
-	Enabled   bool     `yaml:"enabled" default:"false" doc:"Allow commands. They run as supnode's user or as one of exec.users."`
+	Enabled   bool     `yaml:"enabled" default:"false" doc:"Allow commands. They run under the account of their app, as supnode's user, or as one of exec.users."`
 	Isolation string   `yaml:"isolation" default:"group" doc:"With group, each command gets a process group. With pid_namespace (requires root), the kernel also kills all commands if their guardian dies."`
 	Allow     []string `yaml:"allow" doc:"Globs that a command's resolved absolute path must match: * within a path element, ** across elements. An empty list allows nothing."`
-	Users     []string `yaml:"users" doc:"Names or IDs of the users that commands may run as; the first is the default. Requires root. If empty, commands run as supnode's user."`
+	Users     []string `yaml:"users" doc:"Names or IDs of the users that commands may run as; the first is the default. Requires root. A first entry auto, like an empty list, selects the app's own account on a host that has such accounts. Elsewhere it is skipped, and an empty list selects supnode's user."`
 	DenyEnv   []string `yaml:"deny_env" doc:"Globs of variables that children may not set in env or env_file, such as BASH_ENV and LD_*, which can make an allowed command run other code."`
 	Logs      logsPart `yaml:"logs" doc:"Command output, stored in DATA_DIR/logs/SUP/CHILD.log."`
 	Cgroup    string   `yaml:"cgroup" default:"auto" doc:"Parent cgroup for commands with limits or named volumes: auto (supnode's own cgroup v2, if delegated), off, or a directory. See docs/guides/exec.md."`
-	Uploads   string   `yaml:"uploads" doc:"Directory for unpacked bundles, which every local user can read. If it is set, operators can run any code on this node, whatever exec.allow says. See docs/guides/bundles.md."`
+	Uploads   string   `yaml:"uploads" doc:"Directory for unpacked bundles, which local users other than the accounts of apps can read. If it is set, operators can run any code on this node, whatever exec.allow says. See docs/guides/bundles.md."`
 	Volumes   string   `yaml:"volumes" doc:"Directory for named volumes, outside node.data_dir. The node never creates it, so that an unmounted disk is noticed. See docs/guides/volumes.md."`
+
+	InheritEnv []string `yaml:"inherit_env" doc:"Globs of the node's variables that a command of another user inherits, besides PATH, the locale, TZ and proxy settings."`
 
 	MemoryReserve string `yaml:"memory_reserve" default:"48MiB" doc:"Memory that commands must leave to the node, or off. Requires a cgroup. See docs/operating/sizing.md."`
 

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"os"
 	"slices"
 
 	"github.com/supnode/supnode/internal/host/fileperm"
@@ -41,8 +42,14 @@ func (l *loader) warnOfExposure() {
 		l.warn("agents are operators: they can read every secret and run any code on nodes with exec.uploads; " +
 			"set admin.tokens_file and rpc.agents: viewer")
 	}
-	if n.Exec.Enabled && len(n.Exec.Users) == 0 {
+	if n.Exec.Enabled && len(n.Exec.Users) == 0 && n.Exec.Accounts == "" && !hasAccounts(n.DataDir) {
 		l.warn("exec.users is empty: commands on this server run as supnode's user, so whoever starts them can read " +
 			"every secret and key and control the cluster; set exec.users")
 	}
+}
+
+// hasAccounts reports whether the node is the packaged service, and that gives apps accounts of their own.
+func hasAccounts(dataDir string) bool {
+	_, err := os.Stat("/etc/systemd/system/supnode.service.d/accounts.conf")
+	return err == nil && dataDir == "/var/lib/supnode"
 }

@@ -106,7 +106,7 @@ func nodeUserWarnings(file string, cfg *config.Config) (warnings []string) {
 				u.Username, path, u.Gid, at))
 		}
 	}
-	if slices.ContainsFunc(cfg.Node.Exec.Users, func(name string) bool { return name != u.Username && name != u.Uid }) {
+	if slices.ContainsFunc(cfg.Node.Exec.Users, func(name string) bool { return !slices.Contains([]string{u.Username, u.Uid, config.AutoUser}, name) }) {
 		warnings = append(warnings, fmt.Sprintf("exec.users requires root, but the node's user is %s; "+
 			"set User=root with systemctl edit supnode", u.Username))
 	}

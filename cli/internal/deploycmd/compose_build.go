@@ -73,6 +73,9 @@ func (c *command) build(ctx context.Context, f *applied, b *compose.Build) (*bun
 	if err != nil {
 		return nil, err
 	}
+	if err := b.CheckContexts(program); err != nil {
+		return nil, err
+	}
 	platform, err := c.nodePlatform(ctx)
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package deploycmd
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -79,11 +80,8 @@ func (f *applied) likelyRefusals(earlier []applied) (refusals []string) {
 					v.Missing.Line, v.Missing.Message))
 		}
 		for _, b := range p.Builds {
-			err := b.Check()
-			if err == nil {
-				_, err = builder()
-			}
-			if err != nil {
+			program, err := builder()
+			if err := cmp.Or(b.Check(), err, b.CheckContexts(program)); err != nil {
 				refusals = append(refusals,
 					fmt.Sprintf("apply will refuse this unless the cluster has an image of %s: %s", b.Services[0], err))
 			}

@@ -68,7 +68,7 @@ func nodeConfig(n Node, servers []server, shared sharedSettings) []byte {
 	line("  enabled: true\n  allow: [\"/**\"]\n  uploads: %s", uploads)
 	line("  volumes: %s  # the data of named volumes; the directory must exist", volumes)
 	if shared.containers && !n.InPlace {
-		line("  users: [nobody]  # the node runs as root, but commands without an image do not")
+		line("  users: [auto, nobody]  # commands without an image run under the account of their app, and never as root")
 	}
 	if shared.containers {
 		line("  containers: {images: [\"**\"]}  # any image; see docs/guides/containers.md")

@@ -122,6 +122,7 @@ check_unchanged() {
 copy_files() {
   check_unchanged
   if $1; then install -D -m 644 -t /etc/systemd/system/supnode.service.d files/containers.conf; fi
+  [ ! -x /usr/share/supnode/setup-accounts ] || /usr/share/supnode/setup-accounts # it comes with the program that uses them
   install -d -m 711 -o supnode -g supnode /var/lib/supnode-volumes
   mv etc/supnode.yaml .
   install -D -m 600 -t $etc "etc/$node.pem" # comes first, and tells the next run whose files these are
@@ -177,7 +178,8 @@ install_supnode() {
   install -m 755 supnode $bin.new
   $bin.new "$@" || fail "\"supnode $*\" fails with the new binary; if it cannot start, build it with CGO_ENABLED=0"
   install -D -m 644 -t /usr/lib/systemd/system files/supnode.service
-  install -D -m 644 -t /usr/share/supnode files/containers.conf
+  install -D -m 644 -t /usr/share/supnode files/containers.conf files/accounts.conf
+  install -m 755 -t /usr/share/supnode files/setup-accounts
   install -D -m 644 files/needrestart.conf /etc/needrestart/conf.d/supnode.conf
   systemd-sysusers - < files/supnode.sysusers
   sync $bin.new

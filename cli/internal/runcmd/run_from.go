@@ -79,7 +79,7 @@ func (c *command) runFrom(ctx context.Context, f *childFlags, streams jobStreams
 		j = job{session.ChildKey(parent, name), true}
 		f.spec["id"], f.spec["restart"] = name, supervisor.Temporary
 		body, err = c.siblingSpec(ctx, f, command)
-	} else {
+	} else if err = c.useAccountOf(ctx, f, top); err == nil {
 		body, err = f.manifest(name, command, true)
 	}
 	if err == nil {
@@ -100,6 +100,18 @@ func (c *command) runFrom(ctx context.Context, f *childFlags, streams jobStreams
 	if failed := c.removeJob(ctx, j); failed != nil {
 		fmt.Fprintf(c.Err, "warning: cannot remove %s, which may still run; see supnode ps %s\n", j.Key, j.Supervisor)
 		return cmp.Or(err, failed)
+	}
+	return err
+}
+
+// useAccountOf lets a command in a supervisor of its own run under the account of its source app.
+func (c *command) useAccountOf(ctx context.Context, f *childFlags, app string) error {
+	if f.exec["image"] != nil || f.exec["account_of"] != nil {
+		return nil
+	}
+	version, err := c.clusterVersion(ctx)
+	if feature.CommandDefaults.In(version) {
+		f.exec["account_of"] = app
 	}
 	return err
 }

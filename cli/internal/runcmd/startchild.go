@@ -36,7 +36,7 @@ func describeChild(cmd *cobra.Command, but ...string) *childFlags {
 	cmd.Flags().SetNormalizeFunc(shortScheduleFlags)
 	f.spec.flags(cmd, reflect.TypeFor[supervisor.ChildSpec](),
 		append(but, "args", "count", "per_node", "one_off", "selector", "supervisor", "-", "")...)
-	f.exec.flags(cmd, reflect.TypeFor[supervisor.ExecArgs](), "command", "args", "attach", "terminal", "replaces", "mounts_only")
+	f.exec.flags(cmd, reflect.TypeFor[supervisor.ExecArgs](), "command", "args", "attach", "terminal", "replaces", "mounts_only", "account_of")
 	cmd.Flags().StringVar(&f.selector, "selector", "",
 		strings.Join(selectorkind.Simple, ", ")+", or JSON: {\"custom\": NAME} (default: the supervisor's)")
 	cmd.Flags().StringVar(&f.entrypoint, "entrypoint", "", "with --image, the program that replaces the image's entrypoint")

@@ -171,6 +171,7 @@ func (u *resolver) file(name string, file map[string]json.RawMessage) error {
 		if inner, err := os.Lstat(path.Join(local, base)); err == nil && inner.Mode().IsRegular() && s.Entries == 1 {
 			return nil, fmt.Errorf("%s holds only a file named like its destination; list that file as %s/%s", local, name, base)
 		}
+		s.Warning = "" // other users cannot read the source of a file on a node
 		return s, nil
 	})
 	if err == nil {

@@ -27,7 +27,9 @@ type clientKey struct{}
 // WithClient returns the context of a connection that is made on behalf of a client. A client on loopback
 // is left out, because images such as PostgreSQL's would ask it for no password.
 func WithClient(ctx context.Context, client netip.Addr) context.Context {
-	if !client.IsGlobalUnicast() {
+	if client.IsLinkLocalUnicast() { // it is on another machine, but its address is valid only on one link
+		client = pseudoIPv4(client)
+	} else if !client.IsGlobalUnicast() {
 		client = netip.Addr{}
 	}
 	return context.WithValue(ctx, clientKey{}, client.Unmap())
@@ -37,4 +39,12 @@ func WithClient(ctx context.Context, client netip.Addr) context.Context {
 func ClientOf(ctx context.Context) netip.Addr {
 	client, _ := ctx.Value(clientKey{}).(netip.Addr)
 	return client
+}
+
+// pseudoIPv4 returns the address under which a program without IPv6 sees a client. It is in 248.0.0.0/6,
+// which is reserved but is not among the private ranges.
+func pseudoIPv4(client netip.Addr) netip.Addr {
+	hash := AddressOf(client.String()).As4()
+	hash[0] = 248 | hash[0]&3
+	return netip.AddrFrom4(hash)
 }

@@ -91,11 +91,3 @@ func dialFrom(ctx context.Context, from netip.Addr, to netip.AddrPort) (*net.TCP
 	tcp, _ := conn.(*net.TCPConn)
 	return tcp, err
 }
-
-// pseudoIPv4 returns the address under which a program without IPv6 sees a client. It is in 248.0.0.0/6,
-// which is reserved but is not among the private ranges.
-func pseudoIPv4(client netip.Addr) netip.Addr {
-	hash := AddressOf(client.String()).As4()
-	hash[0] = 248 | hash[0]&3
-	return netip.AddrFrom4(hash)
-}

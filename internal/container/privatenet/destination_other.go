@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"os"
 	"syscall"
 )
 
@@ -15,7 +16,10 @@ func Destination(*net.TCPConn) (netip.AddrPort, error) {
 	return netip.AddrPort{}, errors.ErrUnsupported
 }
 
+// OpenGate always fails too.
+func OpenGate(syscall.Conn) (*os.File, error) { return nil, errors.ErrUnsupported }
+
 // ServeGate always fails too.
-func ServeGate(context.Context, syscall.Conn, func(netip.AddrPort) bool) error {
+func ServeGate(context.Context, *os.File, func(netip.AddrPort) bool) error {
 	return errors.ErrUnsupported
 }

@@ -55,27 +55,42 @@ func gateServed() bool {
 	return len(queues) > 0
 }
 
-// ServeGate delays each connection to a listener from SetUp until admit returns, and refuses it unless the
-// result is true. It returns when ctx is done. The kernel bounds the concurrent calls of admit at 1,024.
-func ServeGate(ctx context.Context, listener syscall.Conn, admit func(to netip.AddrPort) bool) error {
+// OpenGate returns the socket for ServeGate in the network of a listener from SetUp. Opening it needs CAP_SYS_ADMIN,
+// but serving it only CAP_NET_ADMIN.
+func OpenGate(listener syscall.Conn) (*os.File, error) {
 	namespace, err := NamespaceOf(listener)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer namespace.Close()
 	conn, err := netlink.Dial(unix.NETLINK_NETFILTER, &netlink.Config{NetNS: int(namespace.Fd())})
 	if err != nil {
-		return err
+		return nil, err
 	}
+	defer conn.Close()
+	var socket int
+	err = cmp.Or(conn.SetOption(netlink.NoENOBUFS, true), inplace.WithFD(conn, func(fd int) (err error) {
+		socket, err = unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
+		return err
+	}))
+	if err != nil {
+		return nil, err
+	}
+	return os.NewFile(uintptr(socket), "gate"), nil
+}
+
+// ServeGate delays each connection in the network of a socket from OpenGate until admit returns, and refuses it unless
+// the result is true. It closes the socket when ctx is done. The kernel bounds the concurrent calls of admit at 1,024.
+func ServeGate(ctx context.Context, conn *os.File, admit func(to netip.AddrPort) bool) error {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(time.Now()) })()
 	const headerBytes = 64 // of IP with all options, and the ports
-	err = cmp.Or(conn.SetOption(netlink.NoENOBUFS, true), sendToQueue(conn, messageConfig, []netlink.Attribute{
+	err := sendToQueue(conn, messageConfig, []netlink.Attribute{
 		{Type: configCommand, Data: []byte{commandBind, 0, 0, 0}}, {Type: configParams, Data: []byte{3: headerBytes, copyPacket}},
 		{Type: configMask, Data: []byte{3: failOpen}}, {Type: configFlags, Data: []byte{3: failOpen}},
-	}))
+	})
 	var held sync.Map // of syn
-	decide := func(m netlink.Message) {
+	decide := func(m syscall.NetlinkMessage) {
 		id, packet := parseQueued(m.Data)
 		verdict, mark := byte(verdictDrop), byte(0)
 		if _, retransmitted := held.LoadOrStore(packet, nil); !retransmitted {
@@ -91,7 +106,7 @@ func ServeGate(ctx context.Context, listener syscall.Conn, admit func(to netip.A
 	var decisions sync.WaitGroup
 	defer decisions.Wait()
 	// One goroutine is reused, because a new one grows its stack several times while the client waits.
-	worker := make(chan netlink.Message)
+	worker := make(chan syscall.NetlinkMessage)
 	defer close(worker)
 	decisions.Go(func() {
 		for m := range worker {
@@ -100,8 +115,8 @@ func ServeGate(ctx context.Context, listener syscall.Conn, admit func(to netip.A
 	})
 	// A verdict causes ENOENT if the kernel has dropped the packet, as it does when an interface goes down.
 	for err == nil || errors.Is(err, unix.ENOENT) {
-		var messages []netlink.Message
-		messages, err = conn.Receive()
+		var messages []syscall.NetlinkMessage
+		messages, err = receiveQueued(conn)
 		for _, m := range messages {
 			select {
 			case worker <- m:
@@ -116,13 +131,28 @@ func ServeGate(ctx context.Context, listener syscall.Conn, admit func(to netip.A
 	return fmt.Errorf("read the queue of new connections: %w", err)
 }
 
-func sendToQueue(conn *netlink.Conn, kind netlink.HeaderType, attributes []netlink.Attribute) error {
+// Package netlink cannot use a socket that another process has opened, so these functions read and write it.
+
+func sendToQueue(conn *os.File, kind uint16, attributes []netlink.Attribute) error {
 	body, _ := netlink.MarshalAttributes(attributes) // they are short
-	_, err := conn.Send(netlink.Message{
-		Header: netlink.Header{Type: unix.NFNL_SUBSYS_QUEUE<<8 | kind, Flags: netlink.Request},
-		Data:   append(make([]byte, 4), body...), // the header of queue 0
-	})
+	body = append(make([]byte, 4), body...)          // the header of queue 0
+	header := unix.NlMsghdr{Len: uint32(unix.SizeofNlMsghdr + len(body)), Type: unix.NFNL_SUBSYS_QUEUE<<8 | kind, Flags: unix.NLM_F_REQUEST}
+	message, _ := binary.Append(nil, binary.NativeEndian, header) // the type is fixed
+	_, err := conn.Write(append(message, body...))
 	return err
+}
+
+func receiveQueued(conn *os.File) ([]syscall.NetlinkMessage, error) {
+	datagram := make([]byte, 1024) // it has one message, with the headers of a packet
+	n, err := conn.Read(datagram)
+	if err != nil {
+		return nil, err
+	}
+	messages, err := syscall.ParseNetlinkMessage(datagram[:n])
+	if len(messages) > 0 && messages[0].Header.Type == unix.NLMSG_ERROR {
+		return nil, unix.Errno(-int32(binary.NativeEndian.Uint32(messages[0].Data)))
+	}
+	return messages, err
 }
 
 // syn identifies an attempt to connect.

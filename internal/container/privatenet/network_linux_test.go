@@ -95,8 +95,10 @@ func TestGateDecidesBeforeTheHandshake(t *testing.T) {
 		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 		defer stop()
 		result := make(chan error, 1)
+		gate, err := OpenGate(socket)
+		check(t, err)
 		go func() {
-			result <- ServeGate(ctx, socket, func(to netip.AddrPort) bool {
+			result <- ServeGate(ctx, gate, func(to netip.AddrPort) bool {
 				if to == db(undecided) {
 					<-ctx.Done()
 				}

@@ -74,7 +74,9 @@ func (c *Config) complete() error {
 	if c.Logs == nil {
 		c.Logs = logstore.NewLogs(filepath.Join(c.DataDir, "logs"), logstore.LogConfig{}, c.Logger)
 	}
-	return errors.Join(c.Allow.Check(), c.DenyEnv.Check(), c.Isolation.check())
+	var err error
+	c.pool, err = c.Accounts.openPool()
+	return errors.Join(err, c.Allow.Check(), c.DenyEnv.Check(), c.Isolation.check())
 }
 
 func newRunner(c Config, sink func(agent.Event), timer int, alarm *boottime.Alarm, groups *cgroup.Tree, record *runrecord.Record) *Runner {

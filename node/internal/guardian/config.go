@@ -12,6 +12,7 @@ import (
 	"github.com/supnode/supnode/internal/container/podman"
 	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/host/inplace"
+	"github.com/supnode/supnode/node/internal/guardian/internal/account"
 	"github.com/supnode/supnode/node/internal/guardian/internal/wire"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -36,6 +37,8 @@ type Config struct {
 	Allow      Allow
 	DenyEnv    Deny
 	Users      Users
+	Accounts   Accounts
+	InheritEnv Deny         // further variables that a command of another user inherits
 	Isolation  Isolation    // default Group
 	Cgroup     string       // parent cgroup: CgroupAuto (default), CgroupOff or a directory
 	Executable string       // the guardian's binary; default this program
@@ -60,6 +63,8 @@ type Config struct {
 	// Door serves the child socket of an incarnation until the listener is closed. If it is nil,
 	// commands get no child socket.
 	Door func(at net.Listener, k sup.Key, inc sup.Incarnation)
+
+	pool *account.Pool // from Accounts, or nil
 
 	ping         time.Duration // default pingInterval
 	survivorWait time.Duration // replaces maxSurvivorWait in tests
@@ -129,9 +134,16 @@ const (
 	CgroupOff  = "off"
 )
 
-// Users lists the names or IDs of the users that commands may run as. The first is the default. An
-// empty list allows only supnode's own user.
+// Users lists the names or IDs of the users that commands may run as. The first is the default, and may be
+// "auto" for the account of the app. An empty list allows only the app's account, or else supnode's own user.
 type Users []string
+
+// Accounts lets a node that runs as root give each app an account of its own.
+type Accounts struct {
+	Dir string // records their apps; if it is empty, there are no such accounts
+	// The directories in which the files of an app keep its account taken. They may be empty.
+	Volumes, Uploads string
+}
 
 // Health is the status of a [Runner].
 type Health struct {

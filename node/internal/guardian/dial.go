@@ -79,7 +79,7 @@ func (r *Runner) dialPort(ctx context.Context, t *task, port int, maxAge time.Du
 	if err != nil {
 		return nil, err
 	}
-	err = r.closedPortError(t, port, "the command is not listening on port %d") // the result if there is no route
+	err = closedPortError(t, port, "the command is not listening on port %d") // the result if there is no route
 	for i, route := range routes {
 		// Leave time for the other routes in case a firewall drops this one.
 		attempt, cancel := context.WithTimeout(ctx, dialTimeout/time.Duration(min(len(routes)-i, 3)))
@@ -144,7 +144,7 @@ func (r *Runner) dialService(ctx context.Context, t *task, port int, maxAge time
 		return privatenet.Dial(ctx, netip.AddrPortFrom(addr, uint16(port)))
 	})
 	if errors.Is(err, unix.ECONNREFUSED) {
-		err = r.closedPortError(t, port, "the command is not listening on 0.0.0.0:%d in its container")
+		err = closedPortError(t, port, "the command is not listening on 0.0.0.0:%d in its container")
 	}
 	return conn, err
 }

@@ -20,7 +20,7 @@ func (r *Runner) dialContainerPort(ctx context.Context, t *task, port int) (*net
 	if errors.Is(err, unix.ECONNREFUSED) && t.program.isPrivate() { // the program may listen only on its bridge address
 		return r.dialService(ctx, t, port, uncached)
 	} else if errors.Is(err, unix.ECONNREFUSED) {
-		err = r.closedPortError(t, port, "the command is not listening on port %d in its container")
+		err = closedPortError(t, port, "the command is not listening on port %d in its container")
 	}
 	return conn, err
 }

@@ -9,9 +9,9 @@ import (
 	"net/netip"
 	"os"
 	"runtime"
-	"syscall"
 	"time"
 
+	"github.com/supnode/supnode/internal/container/privatenet"
 	"github.com/supnode/supnode/node/internal/guardian/internal/proc"
 	"golang.org/x/sys/unix"
 )
@@ -79,18 +79,12 @@ func dialFromBridge(ctx context.Context, port uint16) (*net.TCPConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := net.Dialer{KeepAlive: -1, Control: func(_, _ string, c syscall.RawConn) error {
-		// Otherwise bind would take a port that stays unusable throughout TIME_WAIT.
-		return c.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_BIND_ADDRESS_NO_PORT, 1) })
-	}}
-	dialIPv4 := func() (*net.TCPConn, error) {
-		return d.DialTCP(ctx, "tcp", netip.AddrPortFrom(from, 0), netip.AddrPortFrom(ipv4Loopback, port))
-	}
+	dialIPv4 := func() (*net.TCPConn, error) { return dialFrom(ctx, from, netip.AddrPortFrom(ipv4Loopback, port)) }
 	conn, err := dialIPv4()
-	if !errors.Is(err, unix.ECONNREFUSED) {
+	if !errors.Is(err, unix.ECONNREFUSED) || privatenet.ClientOf(ctx).IsValid() {
 		return conn, err
 	}
-	ipv6Conn, ipv6Err := d.DialTCP(ctx, "tcp", netip.AddrPort{}, netip.AddrPortFrom(netip.IPv6Loopback(), port))
+	ipv6Conn, ipv6Err := dialFrom(ctx, netip.IPv6Loopback(), netip.AddrPortFrom(netip.IPv6Loopback(), port))
 	if ipv6Err != nil {
 		return nil, err
 	}

@@ -3,7 +3,6 @@
 package guardian
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,9 +12,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/supnode/supnode/internal/container/podman"
-	"github.com/supnode/supnode/internal/container/privatenet"
-	"github.com/supnode/supnode/node/internal/guardian/internal/proc"
 	"github.com/supnode/supnode/node/internal/guardian/internal/sockdiag"
 	"golang.org/x/sys/unix"
 )
@@ -60,8 +56,16 @@ func (r route) dial(ctx context.Context) (*net.TCPConn, error) {
 }
 
 func (r route) connect(ctx context.Context) (*net.TCPConn, error) {
+	source, err := sourceFor(ctx, r.to.Addr())
+	if err != nil {
+		return nil, err
+	}
 	d := net.Dialer{KeepAlive: -1}
-	if !r.shared {
+	switch {
+	case r.shared:
+	case source != r.to.Addr():
+		return dialFrom(ctx, source, r.to)
+	default:
 		// DialTCP would bind to port 0 first, which is slower and excludes the ports in TIME_WAIT.
 		conn, err := d.DialContext(ctx, "tcp", r.to.String())
 		tcp, _ := conn.(*net.TCPConn)
@@ -69,7 +73,7 @@ func (r route) connect(ctx context.Context) (*net.TCPConn, error) {
 	}
 	// The kernel picks among SO_REUSEPORT sockets by hashing the source address.
 	for range maxSourcePorts {
-		from := netip.AddrPortFrom(r.to.Addr(), 1<<15+rand.N[uint16](1<<15)) // a random port from 32768 up
+		from := netip.AddrPortFrom(source, 1<<15+rand.N[uint16](1<<15)) // a random port from 32768 up
 		if from == r.to || !r.accepts(from) {
 			continue
 		}
@@ -101,44 +105,16 @@ func (r route) current() bool {
 func (r *Route) Dial(ctx context.Context) (*net.TCPConn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	if r.Init != 0 {
-		return r.dialPrivate(ctx)
-	}
 	return route{to: r.To, device: r.Device, sockets: []sockdiag.Inode{sockdiag.Inode(r.Socket)}}.dial(ctx)
 }
 
-// dialPrivate connects inside a private container, in which every listener is the command's.
-func (r *Route) dialPrivate(ctx context.Context) (conn *net.TCPConn, err error) {
-	enterErr := r.enter(func() { conn, err = privatenet.Dial(ctx, r.To) })
-	return conn, cmp.Or(enterErr, err)
-}
-
-// Listeners returns the sorted inodes of the sockets that listen on the route's port in its network, whatever
-// their addresses and owners are. It opens no connection.
+// Listeners returns the sorted inodes of the sockets that listen on the route's port, whatever their addresses and
+// owners are. It opens no connection.
 func (r *Route) Listeners() (inodes []uint32, err error) {
-	var all []sockdiag.Listener
-	enterErr := r.enter(func() { all, err = sockdiag.Listeners(int(r.To.Port())) })
+	all, err := sockdiag.Listeners(int(r.To.Port()))
 	for _, l := range all {
 		inodes = append(inodes, uint32(l.Inode))
 	}
 	slices.Sort(inodes)
-	return inodes, cmp.Or(enterErr, err)
-}
-
-// enter calls f in the route's network.
-func (r *Route) enter(f func()) error {
-	if r.Init == 0 { // the command uses the host's network
-		f()
-		return nil
-	}
-	namespace, err := openNamespace(proc.Path(r.Init, "ns/net"))
-	if err != nil {
-		return err
-	}
-	defer namespace.Close()
-	var network unix.Stat_t
-	if unix.Fstat(int(namespace.Fd()), &network) != nil || network.Ino != r.Network { // the PID was reused
-		return podman.ErrNotRunning
-	}
-	return inNetwork(namespace, f)
+	return inodes, err
 }

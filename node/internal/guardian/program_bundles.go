@@ -15,7 +15,6 @@ import (
 
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/internal/container/podman"
-	"github.com/supnode/supnode/node/internal/guardian/internal/account"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -33,17 +32,16 @@ type taskBundles struct {
 }
 
 // acquire unpacks the program's bundles. The caller must call release, even after an error.
-func (p Program) acquire(ctx context.Context, c Config) (dir string, release func(), err error) {
+func (p Program) acquire(ctx context.Context, c Config, k sup.Key) (dir string, release func(), err error) {
 	var releases []func()
 	release = func() {
 		for _, f := range releases {
 			f()
 		}
 	}
-	inContainer := p.Image != ""
-	// Leave an uploaded image out of the bundles to hold. It is needed only until Podman has loaded it.
-	p.Image = ""
-	for _, d := range sup.ExecArgs(p).Bundles() {
+	held := sup.ExecArgs(p)
+	held.Image = "" // an uploaded image is needed only until Podman has loaded it
+	for _, d := range held.Bundles() {
 		if c.Bundles == nil {
 			return "", release, errNoUploads
 		}
@@ -56,15 +54,13 @@ func (p Program) acquire(ctx context.Context, c Config) (dir string, release fun
 	if p.Bundle == "" {
 		return "", release, nil
 	}
-	if !p.Writable {
-		dir, _ = c.Bundles.Dir(p.Bundle)
-		return dir, release, nil
+	who, _, err := p.user(c, k)
+	if err != nil {
+		return "", release, err
 	}
-	var who *account.Credentials
-	if !inContainer {
-		if who, _, err = account.Allowed(c.Users).Resolve(p.User, p.Group); err != nil {
-			return "", release, err
-		}
+	if !p.Writable { // a tree is private until it is needed as a directory, because it may be the source of a private file
+		dir, _ = c.Bundles.Dir(p.Bundle)
+		return dir, release, c.pool.Share(dir, 0o5, who)
 	}
 	uid, gid := who.Owner()
 	dir, remove, err := c.Bundles.Copy(ctx, p.Bundle, uid, gid)

@@ -68,11 +68,12 @@ func (p Program) environ(c Config, spawn agent.Spawn) (_ []string, _ *account.Cr
 	if p.Image != "" { // a container has its own users, and inherits no variables
 		return p.environment(spawn.Spawn, string(c.Node), c.NodeID, fileEntries, nil), nil, nil
 	}
-	who, userEnv, err := account.Allowed(c.Users).Resolve(p.User, p.Group)
+	who, userEnv, err := p.user(c, spawn.Key)
 	if err != nil {
 		return nil, nil, err
 	}
-	return p.environment(spawn.Spawn, string(c.Node), c.NodeID, fileEntries, account.Environ(crash.Environ(), userEnv)), who, nil
+	inherited := account.Environ(c.inheritedBy(who, crash.Environ()), userEnv)
+	return p.environment(spawn.Spawn, string(c.Node), c.NodeID, fileEntries, inherited), who, nil
 }
 
 // environment builds a command's environment. In order of precedence: its identity, env, env_secret,

@@ -53,23 +53,40 @@ func checkOwners(args []json.RawMessage, c Config, n sup.Name) error {
 	if err != nil || p.Image != "" || len(p.namedVolumes()) == 0 {
 		return err
 	}
-	who, _, err := account.Allowed(c.Users).Resolve(p.User, p.Group)
-	uid, _ := who.Owner()
+	who, _, err := p.user(c, sup.Key{})
 	for _, m := range p.namedVolumes() {
-		if dir := c.NamedVolumes.Current(sup.Key{Supervisor: n, Child: m.Volume}); err == nil && dir != "" {
-			err = checkOwner(m.Volume, dir, uid)
+		if dir := c.NamedVolumes.Current(sup.Key{Supervisor: n, Child: m.Volume}); err == nil && dir != "" && !p.adopts(c.pool, dir, who) {
+			err = checkOwner(m.Volume, dir, who)
 		}
 	}
 	return err
 }
 
-// checkOwner refuses a volume that only another user can write to. supnode never changes the owner of an
-// existing volume. A negative uid stands for the user of this process.
-func checkOwner(name sup.ChildID, dir string, uid int) error {
+// adopts reports whether a volume must change its owner for a command. An app has another account on each host, so
+// that happens whenever such an account is the old or the new owner, unless the volume is meant to be shared.
+func (p Program) adopts(pool *account.Pool, dir string, who *account.Credentials) bool {
+	info, err := os.Stat(dir)
+	if err != nil || who == nil || who.UID == 0 {
+		return false
+	}
+	owner := info.Sys().(*syscall.Stat_t).Uid
+	isShared := info.Mode()&0o002 != 0 || info.Mode()&0o020 != 0 && p.Group != ""
+	switch {
+	case owner == who.UID:
+		return false
+	case pool.Has(who):
+		return account.IsPoolID(owner) || !isShared
+	}
+	return account.IsPoolID(owner) && !isShared
+}
+
+// checkOwner refuses a volume that only another user can write to.
+func checkOwner(name sup.ChildID, dir string, who *account.Credentials) error {
 	info, err := os.Stat(dir)
 	if err != nil {
 		return err
 	}
+	uid, _ := who.Owner()
 	if uid < 0 {
 		uid = os.Geteuid()
 	}

@@ -12,8 +12,4 @@ type Route struct {
 	Device uint32        // the index of the interface to which the socket is bound, or 0
 	Socket uint32        // the inode of the socket
 	Valid  time.Duration // how long the route may be used
-
-	// In place of Device and Socket, a private container has its first process and the inode of its network.
-	Init    int
-	Network uint64
 }

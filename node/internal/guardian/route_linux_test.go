@@ -1,15 +1,13 @@
 package guardian
 
 import (
-	"errors"
 	"io"
 	"net"
-	"os"
+	"net/netip"
+	"strings"
 	"testing"
 
-	"golang.org/x/sys/unix"
-
-	"github.com/supnode/supnode/internal/container/podman"
+	"github.com/supnode/supnode/internal/container/privatenet"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
 )
@@ -40,26 +38,25 @@ func TestRouteOfConnectionLeadsToTheCommand(t *testing.T) {
 	}
 }
 
-func TestPrivateRouteEntersOnlyItsNetwork(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+func TestRemoteClientDoesNotComeFromLoopback(t *testing.T) {
+	if ranInParallel(t) {
+		return
 	}
-	defer l.Close()
-	var network unix.Stat_t
-	if err := unix.Stat("/proc/self/ns/net", &network); err != nil {
-		t.Fatal(err)
+	r := newRig(t)
+	for _, host := range []string{"127.0.0.1", "0.0.0.0", "::"} {
+		port := machine.Base(1) + 1
+		s := r.serve(host, port, "")
+		for client, isLocal := range map[string]bool{"127.0.0.1": true, "::1": true, "192.0.2.1": false, "fe80::1": false} {
+			conn, err := r.DialService(privatenet.WithClient(t.Context(), netip.MustParseAddr(client)), s.Key, s.Inc, port)
+			if err != nil && !isLocal && strings.Contains(err.Error(), "no other address") {
+				continue // this host has only loopback addresses
+			} else if err != nil {
+				t.Fatal(err)
+			}
+			if from := conn.LocalAddr().(*net.TCPAddr).IP; from.IsLoopback() != isLocal {
+				t.Errorf("a command on %s sees the client %s as %s", host, client, from)
+			}
+			conn.Close()
+		}
 	}
-	route := Route{To: l.Addr().(*net.TCPAddr).AddrPort(), Init: os.Getpid(), Network: network.Ino + 1}
-	if _, err := route.Dial(t.Context()); !errors.Is(err, podman.ErrNotRunning) {
-		t.Errorf("a process in another network: %v", err)
-	}
-	route.Network = network.Ino
-	conn, err := route.Dial(t.Context())
-	if errors.Is(err, unix.EPERM) {
-		t.Skip("needs CAP_SYS_ADMIN for setns")
-	} else if err != nil {
-		t.Fatal(err)
-	}
-	conn.Close()
 }

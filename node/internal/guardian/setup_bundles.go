@@ -4,6 +4,10 @@ package guardian
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path/filepath"
 	"slices"
 
 	"github.com/supnode/supnode/internal/container/podman"
@@ -28,7 +32,7 @@ func (r *Runner) awaitBundles(t *task) bool {
 	t.bundles = held
 	r.work.Go(func() {
 		var release func()
-		held.dir, release, held.err = p.acquire(ctx, r.config)
+		held.dir, release, held.err = p.acquire(ctx, r.config, t.spawn.Key)
 		defer release()
 		if held.err == nil {
 			held.image, held.err = p.acquireImage(ctx, r.config, t.spawn)
@@ -76,7 +80,7 @@ func (r *Runner) openVolumes(ctx context.Context, p Program, spawn agent.Spawn, 
 		}
 		return r.config.NamedVolumes.Open(ctx, u)
 	}
-	who, _, err := account.Allowed(r.config.Users).Resolve(p.User, p.Group)
+	who, _, err := p.user(r.config, spawn.Key)
 	if err != nil {
 		return nil, err
 	}
@@ -84,8 +88,42 @@ func (r *Runner) openVolumes(ctx context.Context, p Program, spawn agent.Spawn, 
 	dirs, err := r.config.NamedVolumes.Open(ctx, u)
 	for _, m := range mounts {
 		if err == nil {
-			err = checkOwner(m.Volume, dirs[m.Volume], u.UID)
+			err = r.ownVolume(p, spawn.Key, m.Volume, dirs[m.Volume], who)
 		}
 	}
 	return dirs, err
+}
+
+// ownVolume lets a command use a volume, and keeps other apps out.
+func (r *Runner) ownVolume(p Program, k sup.Key, name sup.ChildID, dir string, who *account.Credentials) error {
+	pool := r.config.pool
+	if pool != nil && who != nil {
+		// Without access control lists, the mode of the volume itself protects it.
+		if err := pool.Share(filepath.Dir(dir), 0o1, who); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+			return err
+		}
+	}
+	if p.adopts(pool, dir, who) && !r.hasOtherUser(p, sup.Key{Supervisor: appOf(k), Child: name}) {
+		if err := who.Adopt(dir); err != nil {
+			return fmt.Errorf("give volume %s to user %d: %w", name, who.UID, err)
+		}
+	}
+	return checkOwner(name, dir, who)
+}
+
+// hasOtherUser reports whether a volume is used by a container, or by a command with another user than p.
+func (r *Runner) hasOtherUser(p Program, volume sup.Key) bool {
+	var siblings [][]json.RawMessage
+	r.mu.Lock()
+	for _, t := range r.tasks {
+		if appOf(t.spawn.Key) == volume.Supervisor {
+			siblings = append(siblings, t.spawn.Args)
+		}
+	}
+	r.mu.Unlock()
+	return slices.ContainsFunc(siblings, func(args []json.RawMessage) bool {
+		other, _ := ParseProgram(args) // an invalid one has no volumes
+		mounts := slices.ContainsFunc(other.namedVolumes(), func(m sup.Mount) bool { return m.Volume == volume.Child })
+		return mounts && (other.Image != "" || other.User != p.User)
+	})
 }

@@ -38,7 +38,7 @@ func TestCommandRunsAsItsUser(t *testing.T) {
 			t.Errorf("user %q: %+v, want %q", name, e, want)
 		}
 	}
-	if _, _, err := (account.Allowed{}).Resolve("daemon", ""); err == nil || !strings.Contains(err.Error(), "add it to exec.users") {
+	if _, _, err := (account.Allowed{}).Resolve(nil, "", "daemon", ""); err == nil || !strings.Contains(err.Error(), "add it to exec.users") {
 		t.Errorf("without exec.users: %v", err)
 	}
 }
@@ -74,5 +74,17 @@ func TestSystemdDirectoriesAreNotInherited(t *testing.T) {
 	env := strings.Join(Program{}.environment(lease.Spawn{}, "n1", "id", nil, own), " ")
 	if strings.Contains(env, "=/a") || !strings.Contains(env, "=/b") {
 		t.Errorf("the environment is %q, want APP_DIRECTORY and none of the directories of systemd", env)
+	}
+}
+
+func TestAnotherUserInheritsNoCredentials(t *testing.T) {
+	own := []string{"PATH=/bin", "AWS_SECRET_ACCESS_KEY=key", "LC_TIME=C", "https_proxy=http://proxy", "JAVA_HOME=/opt", "TZ=UTC"}
+	c := Config{InheritEnv: Deny{"JAVA_*"}}
+	other := c.inheritedBy(&account.Credentials{UID: uint32(os.Geteuid() + 1)}, own)
+	if got, want := strings.Join(other, " "), "PATH=/bin LC_TIME=C https_proxy=http://proxy JAVA_HOME=/opt TZ=UTC"; got != want {
+		t.Errorf("another user inherits %s, want %s", got, want)
+	}
+	if got := c.inheritedBy(nil, own); len(got) != len(own) {
+		t.Errorf("the node's own user inherits only %s", got)
 	}
 }

@@ -39,7 +39,7 @@ ip rule delete dport 8101 prohibit
 ip rule add dport 443 prohibit
 init $n2 2>&1 | has 'open TCP ports 80 and 443' | has 'All nodes are up'
 ip rule delete dport 443 prohibit
-on 1 stat -c %a:%U:%G /etc/supnode/secrets.key | has 640:root:supnode
+on 1 stat -c %a:%U:%G /etc/supnode/secrets.key | has 600:root:root
 on 2 test ! -e /etc/supnode/secrets.key -a ! -e /etc/supnode/ca-key.pem
 on 2 systemctl is-enabled supnode
 on 2 restic version
@@ -61,7 +61,7 @@ test "$(on 1 pgrep -x sleep)" = "$nap"
 printf %s "$GUIDE_CONFIG" | tail -n +2 | on 3 sed -i '/^exec:/r /dev/stdin' /etc/supnode/supnode.yaml
 on 3 sh -ec "$GUIDE_COMMANDS"
 await "supnode nodes list | grep 'n3 *up'"
-supnode run who --node n3 --wait -- id -un | has nobody
+supnode run who --node n3 --wait -- id -un | has supnode-app
 
 # A failed upgrade leaves the previous binary installed.
 old=$(running 1) before=$(pids)

@@ -20,8 +20,8 @@ const (
 	foreignListenerTTL = time.Second
 )
 
-// closedPorts holds the ports of siblings that the node has found closed. The proxy repeats such a refusal until
-// the kernel lists other listeners on the port, so that waiting clients cost the node nothing.
+// closedPorts holds the ports of siblings on the host's network that the node has found closed. The proxy repeats
+// such a refusal until the kernel lists other listeners on the port, so that waiting clients cost the node nothing.
 type closedPorts struct {
 	mu       sync.Mutex
 	byTarget map[Target]*closedPort // by portKey
@@ -30,8 +30,8 @@ type closedPorts struct {
 type closedPort struct {
 	route   *guardian.Route
 	refusal *mux.Refusal
-	// listeners are the sockets that the node has rejected, such as one on a container's loopback address. They
-	// were listed before the node was asked, so a socket that has opened since then counts as a change.
+	// listeners are the sockets that the node has rejected. They were listed before the node was asked, so
+	// a socket that has opened since then counts as a change.
 	listeners []uint32
 }
 
@@ -43,7 +43,7 @@ func portKey(t Target) Target {
 
 func (c *closedPorts) add(t Target, port *closedPort) {
 	ttl := connectTimeout
-	if port.route.Init == 0 && len(port.listeners) > 0 {
+	if len(port.listeners) > 0 {
 		ttl = foreignListenerTTL
 	}
 	c.mu.Lock()

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
@@ -132,15 +131,19 @@ func (t *table) admitSibling(from sup.NodeName, q streamRequest) (*pool, *fsm.Ba
 	return nil, nil, request.NotRunning(q.Run.Key, "is not running behind "+q.Sibling.To.String())
 }
 
-// serveNames serves the connections of a private container to its siblings.
-func (s *server) serveNames(l *listener) {
+// serveNames serves the connections of a private container to its siblings. opened is the message with opGate.
+func (s *server) serveNames(l *listener, opened message) {
 	g := &gate{listener: l, connect: func(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
 		return s.connectSibling(ctx, siblingRequest{sup.Name(l.Name), to})
 	}}
 	s.unsettled.Add(1) // the next proxy cannot serve the gate before this one has left it
 	s.serving.Go(func() {
 		defer s.unsettled.Add(-1)
-		if err := privatenet.ServeGate(l.stop, l.socket.(syscall.Conn), g.admit); err != nil {
+		if opened.Refusal != nil {
+			l.account.fail(ProblemOf(opened.Refusal))
+		} else if opened.socket == nil {
+			l.account.fail(errNoDescriptor)
+		} else if err := privatenet.ServeGate(l.stop, opened.socket, g.admit); err != nil {
 			l.account.fail(err)
 		}
 	})

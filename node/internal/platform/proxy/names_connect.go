@@ -44,7 +44,7 @@ func (a failedAttempt) hold() hold {
 	case a.nodeDown:
 		return hold{}
 	case a.code == codePortClosed:
-		return hold{a.starting, true} // closedPorts keeps these attempts from the node
+		return hold{a.starting, true} // on the host's network, closedPorts keeps these attempts from the node
 	case a.code == sup.CodeNotListening && a.ready: // it has just exited, or is being stopped
 		return hold{limit: max(a.starting, tableLag)}
 	case a.code == sup.CodeNotListening: // it is being launched

@@ -1,6 +1,5 @@
 //go:build linux
 
-// Package account resolves the user and group that a command runs as.
 package account
 
 import (
@@ -11,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 // Credentials are the user and groups of a command.
@@ -30,9 +31,40 @@ func (c *Credentials) Owner() (uid, gid int) {
 // Allowed lists the users that commands may run as. The first is the default.
 type Allowed []string
 
-// Resolve resolves a command's user and group, either of which may be empty. It returns credentials, or
-// nil if the command keeps supnode's, and the user's environment variables.
-func (u Allowed) Resolve(name, group string) (a *Credentials, env []string, err error) {
+// Resolve resolves the user and group of an app's command, either of which may be empty. It returns credentials, or
+// nil if the command keeps supnode's, and the user's environment variables. pool may be nil.
+func (u Allowed) Resolve(pool *Pool, app sup.Name, name, group string) (a *Credentials, env []string, err error) {
+	prefersPool := len(u) == 0 || u[0] == Auto
+	if len(u) > 0 && prefersPool {
+		u = u[1:]
+	}
+	switch {
+	case pool == nil || !prefersPool:
+	case name == "":
+		return u.resolveApp(pool, app, group)
+	case len(u) == 0:
+		return nil, nil, fmt.Errorf("user %q is not allowed on this node; set exec.users: [%s, %[1]s]", name, Auto)
+	}
+	return u.resolveNamed(name, group)
+}
+
+func (u Allowed) resolveApp(pool *Pool, app sup.Name, group string) (*Credentials, []string, error) {
+	found, err := pool.userOf(app)
+	if err != nil {
+		return nil, nil, err
+	}
+	gid := found.Gid
+	if group != "" {
+		if gid, err = u.findGroup(group); err != nil {
+			return nil, nil, err
+		}
+	}
+	// The groups of the account itself would pass to whichever app gets it.
+	a, err := newAccount(found, gid, []string{found.Gid, fmt.Sprint(pool.gid)})
+	return a, variablesOf(found), err
+}
+
+func (u Allowed) resolveNamed(name, group string) (a *Credentials, env []string, err error) {
 	if name == "" && group == "" && len(u) == 0 {
 		if me, err := user.Current(); err == nil && os.Getenv("HOME") == "" { // as in root's systemd services
 			env = variablesOf(me)
@@ -64,7 +96,11 @@ func (u Allowed) Resolve(name, group string) (a *Credentials, env []string, err 
 		return nil, nil, fmt.Errorf("only root can change a command's user or group, and supnode runs as user %s; "+
 			"under systemd, set User=root with systemctl edit supnode", own)
 	}
-	a, err = newAccount(found, gid)
+	groups, err := groupsOf(found)
+	if err != nil {
+		return nil, nil, err
+	}
+	a, err = newAccount(found, gid, groups)
 	return a, variablesOf(found), err
 }
 
@@ -87,11 +123,7 @@ func (u Allowed) findGroup(name string) (string, error) {
 	return gid, err
 }
 
-func newAccount(u *user.User, gid string) (*Credentials, error) {
-	groups, err := groupsOf(u)
-	if err != nil {
-		return nil, err
-	}
+func newAccount(u *user.User, gid string, groups []string) (*Credentials, error) {
 	var ids []uint32
 	for _, text := range append([]string{u.Uid, gid}, groups...) {
 		n, err := strconv.ParseUint(text, 10, 32)

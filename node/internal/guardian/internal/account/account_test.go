@@ -18,15 +18,15 @@ func TestResolve(t *testing.T) {
 		{Allowed{"nobody"}, "", "0", "a user in exec.users must be a member"},
 		{nil, "ghost-user", "", "does not exist on this node"},
 	} {
-		if _, _, err := c.allowed.Resolve(c.user, c.group); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, _, err := c.allowed.Resolve(nil, "", c.user, c.group); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("Resolve(%q, %q) with the users %q returned %v, want an error that contains %q",
 				c.user, c.group, c.allowed, err, c.want)
 		}
 	}
-	if who, _, err := (Allowed{}).Resolve("", ""); who != nil || err != nil {
+	if who, _, err := (Allowed{}).Resolve(nil, "", "", ""); who != nil || err != nil {
 		t.Errorf("supnode's own user: %+v, %v", who, err)
 	}
-	who, env, err := Allowed{"nobody"}.Resolve("", "")
+	who, env, err := Allowed{"nobody"}.Resolve(nil, "", "", "")
 	if os.Geteuid() == 0 {
 		switch {
 		case err != nil || who.UID != 65534:

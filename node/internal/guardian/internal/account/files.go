@@ -1,0 +1,101 @@
+//go:build linux
+
+package account
+
+import (
+	"encoding/binary"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// The stored form of a POSIX access control list, from linux/posix_acl_xattr.h and linux/posix_acl.h.
+const (
+	aclAttribute, aclVersion, aclHeader = "system.posix_acl_access", 2, 4
+
+	tagOwner, tagUser, tagOwningGroup, tagGroup, tagMask, tagOther = 1, 2, 4, 8, 16, 32
+)
+
+type aclEntry struct {
+	Tag, Permissions uint16
+	ID               uint32
+}
+
+// admitted returns the users that the access list of a file names.
+func admitted(path string) (uids []uint32) {
+	stored := make([]byte, 4096)
+	n, err := unix.Lgetxattr(path, aclAttribute, stored)
+	if err != nil || n < aclHeader {
+		return nil
+	}
+	entries := make([]aclEntry, (n-aclHeader)/binary.Size(aclEntry{}))
+	_, _ = binary.Decode(stored[aclHeader:], binary.LittleEndian, entries) // they fit
+	for _, e := range entries {
+		if e.Tag == tagUser {
+			uids = append(uids, e.ID)
+		}
+	}
+	return uids
+}
+
+// Share lets users enter a directory of the node with the given permissions for others. Of the pool's accounts, it
+// admits only who, and those that it has admitted before. Both p and who may be nil.
+func (p *Pool) Share(dir string, others fs.FileMode, who *Credentials) error {
+	if p == nil {
+		return os.Chmod(dir, 0o700|others<<3|others)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	uids, allow := admitted(dir), uint16(others)
+	if p.Has(who) {
+		uids = append(uids, who.UID)
+	}
+	slices.Sort(uids)
+	entries := []aclEntry{{Tag: tagOwner, Permissions: 7}}
+	for _, uid := range slices.Compact(uids) {
+		entries = append(entries, aclEntry{tagUser, allow, uid})
+	}
+	entries = append(entries, aclEntry{Tag: tagOwningGroup, Permissions: allow}, aclEntry{Tag: tagGroup, ID: p.gid},
+		aclEntry{Tag: tagMask, Permissions: allow}, aclEntry{Tag: tagOther, Permissions: allow})
+	stored, _ := binary.Append(binary.LittleEndian.AppendUint32(nil, aclVersion), binary.LittleEndian, entries) // the type is fixed
+	if err := unix.Setxattr(dir, aclAttribute, stored, 0); err != nil {
+		return fmt.Errorf("close %s to other apps with an access control list: %w", dir, err)
+	}
+	return nil
+}
+
+// Adopt gives the files in a directory to the user. The directory itself comes last, so that its owner shows whether
+// the work is complete.
+func (c *Credentials) Adopt(dir string) error {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	top, err := root.Stat(".")
+	if err != nil {
+		return err
+	}
+	uid, gid := c.Owner()
+	err = fs.WalkDir(root.FS(), ".", func(name string, e fs.DirEntry, err error) error {
+		if err != nil || name == "." {
+			return err
+		}
+		info, err := e.Info()
+		if err != nil {
+			return err
+		}
+		if file := info.Sys().(*syscall.Stat_t); !e.IsDir() && file.Nlink > 1 && file.Uid != top.Sys().(*syscall.Stat_t).Uid {
+			return nil // it may be a link to a file of the host
+		}
+		return root.Lchown(name, uid, gid)
+	})
+	if err != nil {
+		return err
+	}
+	return root.Lchown(".", uid, gid)
+}

@@ -1,0 +1,140 @@
+//go:build linux
+
+package account
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/machine"
+)
+
+// testHost has a pool of three accounts, which the password database does not know.
+type testHost struct {
+	*testing.T
+	dir string
+}
+
+func newTestHost(t *testing.T) testHost {
+	machine.NeedOtherUsers(t)
+	h := testHost{t, t.TempDir()}
+	expect.NoError(t, os.Chmod(filepath.Dir(h.dir), 0o755))
+	expect.NoError(t, os.Chmod(h.dir, 0o755))
+	expect.NoError(t, os.Mkdir(h.dir+"/files", 0o755))
+	return h
+}
+
+// open is a start of the node.
+func (h testHost) open() *Pool {
+	p, err := openPool(h.dir, []string{h.dir + "/files/*"}, firstPoolID-1, func(name string) (*user.User, error) {
+		n, _ := strconv.Atoi(strings.TrimPrefix(name, userPrefix))
+		if n > 3 {
+			return nil, user.UnknownUserError(name)
+		}
+		id := strconv.Itoa(firstPoolID + n - 1)
+		return &user.User{Uid: id, Gid: id, Username: name, HomeDir: fmt.Sprint(h.dir, "/", n)}, nil
+	})
+	expect.NoError(h, err)
+	return p
+}
+
+func (h testHost) credentials(p *Pool, app sup.Name) *Credentials {
+	h.Helper()
+	u, err := p.userOf(app)
+	expect.NoError(h, err)
+	id, _ := strconv.Atoi(u.Uid)
+	return &Credentials{UID: uint32(id), GID: uint32(id), Groups: []uint32{p.gid}}
+}
+
+func (h testHost) run(as *Credentials, script string) error {
+	cmd := exec.Command("/bin/sh", "-ec", script)
+	cmd.Dir, cmd.SysProcAttr = h.dir, &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: as.UID, Gid: as.GID, Groups: as.Groups}}
+	return cmd.Run()
+}
+
+func TestAccountIsReusedOnlyWithoutFiles(t *testing.T) {
+	h := newTestHost(t)
+	p := h.open()
+	a, b, c := h.credentials(p, "a"), h.credentials(p, "b"), h.credentials(p, "c")
+	refused := func(why string) {
+		t.Helper()
+		if _, err := p.userOf("d"); err == nil || !strings.Contains(err.Error(), "all 3 accounts") {
+			t.Fatalf("%s: got %v, want a refusal", why, err)
+		}
+	}
+	refused("the apps are about to start")
+	expect.NoError(t, h.run(a, "touch 1/.npmrc"))
+	expect.NoError(t, os.Mkdir(h.dir+"/files/volume", 0o700))
+	expect.NoError(t, b.Adopt(h.dir+"/files/volume"))
+	expect.NoError(t, os.Mkdir(h.dir+"/files/bundle", 0o700))
+	if err := p.Share(h.dir+"/files/bundle", 0o5, c); err != nil {
+		t.Skipf("needs access control lists: %v", err)
+	}
+	p = h.open()
+	refused("each app has left something")
+	expect.NoError(t, os.Remove(h.dir+"/files/volume"))
+	for _, p := range []*Pool{p, h.open()} {
+		if d, again := h.credentials(p, "d"), h.credentials(p, "c"); d.UID != b.UID || again.UID != c.UID {
+			t.Errorf("d has %d and c has %d, want %d and %d", d.UID, again.UID, b.UID, c.UID)
+		}
+	}
+}
+
+func TestSharedDirectoryAdmitsOnlyItsApps(t *testing.T) {
+	h := newTestHost(t)
+	p := h.open()
+	a, b, c := h.credentials(p, "a"), h.credentials(p, "b"), h.credentials(p, "c")
+	named := &Credentials{UID: 4242, GID: 4242}
+	for _, who := range []*Credentials{b, a, nil, named, a} {
+		if err := p.Share(h.dir+"/files", 0o5, who); err != nil {
+			t.Skipf("needs access control lists: %v", err)
+		}
+	}
+	for who, want := range map[*Credentials]bool{a: true, b: true, c: false, named: true} {
+		if err := h.run(who, "cd files; ls"); (err == nil) != want || h.run(who, "touch files/x 2> /dev/null") == nil {
+			t.Errorf("user %d can write, or reads with the result %v; admitted = %t", who.UID, err, want)
+		}
+	}
+}
+
+func TestAdoptionStaysInTheDirectory(t *testing.T) {
+	h := newTestHost(t)
+	p := h.open()
+	before, after := h.credentials(p, "a"), h.credentials(p, "b")
+	expect.NoError(t, os.WriteFile(h.dir+"/key", nil, 0o600))
+	expect.NoError(t, h.run(before, "umask 077; mkdir 1/db; touch 1/db/rows; ln 1/db/rows 1/rows; ln -s ../key 1/soft"))
+	expect.NoError(t, os.Link(h.dir+"/key", h.dir+"/1/hard"))
+	expect.NoError(t, after.Adopt(h.dir+"/1"))
+	expect.NoError(t, h.run(after, "echo row >> 1/db/rows"))
+	if h.run(after, "cat key 2> /dev/null") == nil {
+		t.Error("a link gave away a file of the host")
+	}
+}
+
+func TestPoolNeverLeadsToRoot(t *testing.T) {
+	p := newTestHost(t).open()
+	for _, allowed := range []Allowed{nil, {Auto}, {Auto, "nobody"}} {
+		for _, c := range [][2]string{{"root", ""}, {"0", ""}, {"", "0"}} {
+			if who, _, err := allowed.Resolve(p, "a", c[0], c[1]); err == nil {
+				t.Errorf("exec.users %v allows the user %q and the group %q: %v", allowed, c[0], c[1], who)
+			}
+		}
+		if who, _, err := allowed.Resolve(p, "a", "", ""); err != nil || !p.Has(who) {
+			t.Errorf("exec.users %v: the default is %v, %v, want the app's account", allowed, who, err)
+		}
+	}
+	for pool, allowed := range map[*Pool]Allowed{nil: {Auto, "nobody"}, p: {"nobody"}} {
+		if _, env, err := allowed.Resolve(pool, "a", "", ""); err != nil || env[1] != "USER=nobody" {
+			t.Errorf("exec.users %v: the default is %v, %v, want nobody", allowed, env, err)
+		}
+	}
+}

@@ -1,0 +1,63 @@
+//go:build linux
+
+package guardian
+
+import (
+	"cmp"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/supnode/supnode/node/internal/guardian/internal/account"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// openPool returns nil unless apps get accounts of their own.
+func (a Accounts) openPool() (*account.Pool, error) {
+	if a.Dir == "" || os.Geteuid() != 0 {
+		return nil, nil
+	}
+	traces := []string{"/run/supnode/nodes/*/*"} // the files of commands
+	if a.Volumes != "" {
+		traces = append(traces, quoteGlob(a.Volumes)+"/*/*", quoteGlob(a.Volumes)+"/*/*/*")
+	}
+	if a.Uploads != "" {
+		traces = append(traces, quoteGlob(a.Uploads)+"/*")
+	}
+	return account.OpenPool(a.Dir, traces...)
+}
+
+func appOf(k sup.Key) sup.Name {
+	top, _, _ := strings.Cut(string(k.Supervisor), "/")
+	return sup.Name(top)
+}
+
+// user returns the credentials of a child's command and the variables of its user. The credentials are nil for a
+// container, and for a command that keeps supnode's. The key is zero in a preflight check.
+func (p Program) user(c Config, k sup.Key) (*account.Credentials, []string, error) {
+	if p.Image != "" {
+		return nil, nil, nil
+	}
+	app := appOf(k)
+	if app != "" {
+		app = cmp.Or(p.AccountOf, app)
+	}
+	return account.Allowed(c.Users).Resolve(c.pool, app, p.User, p.Group)
+}
+
+// harmless lists the variables that every command inherits.
+var harmless = Deny{
+	"PATH", "LANG", "LANGUAGE", "LC_*", "TZ",
+	"http_proxy", "https_proxy", "ftp_proxy", "all_proxy", "no_proxy", "HTTP_PROXY", "HTTPS_PROXY", "FTP_PROXY", "ALL_PROXY", "NO_PROXY",
+}
+
+// inheritedBy returns the part of supnode's environment that a command gets. That of another user gets no credentials.
+func (c Config) inheritedBy(who *account.Credentials, own []string) []string {
+	if who == nil || int(who.UID) == os.Geteuid() {
+		return own
+	}
+	return slices.DeleteFunc(slices.Clone(own), func(entry string) bool {
+		name, _, _ := strings.Cut(entry, "=")
+		return harmless.Forbids(name) == "" && c.InheritEnv.Forbids(name) == "" // the lists only match names
+	})
+}

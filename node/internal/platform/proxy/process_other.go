@@ -1,0 +1,7 @@
+//go:build !linux
+
+package proxy
+
+import "syscall"
+
+func dropPrivileges(*syscall.SysProcAttr, bool) error { return nil }
