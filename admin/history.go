@@ -173,6 +173,7 @@ func (a *api) rollbackTarget(ctx context.Context, n sup.Name, revision uint64) (
 	if err != nil {
 		return nil, nil, err
 	}
+	target.Manifest = new(target.AsRequest(*target.Manifest))
 	current, err := a.node.Read(ctx, backend.Query{Kind: backend.QueryManifest, Supervisor: n, Revision: new(uint64)})
 	if err != nil { // it is stopping, or its children were not retained
 		return target.Manifest, nil, nil

@@ -71,7 +71,7 @@ func TestEachFieldOfCommandHasFlags(t *testing.T) {
 		field := reflect.TypeFor[supervisor.ExecArgs]().Field(i)
 		name := field.Tag.Get("json")
 		if name == "command" || name == "args,omitempty" || name == "mounts_only,omitempty" || name == "attach,omitempty" ||
-			name == "terminal,omitempty" || name == "replaces,omitempty" { // --wait, -it and --from set the last three
+			name == "terminal,omitempty" || name == "replaces,omitempty" || name == "account_of,omitempty" { // --wait, -it and --from set them
 			continue
 		}
 		name = name[:len(name)-len(",omitempty")]

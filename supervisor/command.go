@@ -143,6 +143,22 @@ func (c *ChildSpec) replaceImage(replacements map[Image]Image) {
 	c.Args[0] = inJSON(fields)
 }
 
+// setNetwork changes the field network of a container, and removes it if n is empty. Other specs may share c.Args.
+func (c *ChildSpec) setNetwork(n Network) {
+	if c.FlatCommand != nil {
+		*c = c.nested()
+	}
+	var fields map[string]json.RawMessage
+	if json.Unmarshal(c.command(), &fields) != nil {
+		return
+	}
+	fields["network"] = inJSON(n)
+	if n == "" {
+		delete(fields, "network")
+	}
+	c.Args = append([]json.RawMessage{inJSON(fields)}, c.Args[1:]...)
+}
+
 // commandNetwork holds the fields that give a container its own network.
 type commandNetwork struct {
 	Network       Network `json:"network"`

@@ -53,14 +53,14 @@ type ExecArgs struct {
 
 	Image         Image    `json:"image,omitempty" doc:"Container image to run the command in: a reference such as registry.example.com/web:2.1 or, with the supnode command, the path of an archive from docker save." want:"an image reference" since:"4"`
 	PullSecret    string   `json:"pull_secret,omitempty" doc:"Name of the secret with the registry's credentials: USER:PASSWORD or a Docker config.json." since:"4"`
-	ContainerPort int      `json:"container_port,omitempty" doc:"Port on which the container listens. Without network: private, port is mapped to it. Default: the container uses the host's network." since:"4"`
+	ContainerPort int      `json:"container_port,omitempty" doc:"Port on which the container listens. If the child has a port, that port of the host leads to it." since:"4"`
 	Volumes       []string `json:"volumes,omitempty" doc:"Named volumes and paths on the node to mount, as NAME:CONTAINER_PATH[:ro] or HOST_PATH:CONTAINER_PATH[:ro]. Without image, the names of volumes, whose directories are ${VOLUME:name}." since:"4"`
 
 	Init     *bool    `json:"init,omitempty" doc:"Run the container's program below an init process. Set it to false if the program must be PID 1, as s6-overlay must. Default: true." since:"5"`
 	ShmSize  Size     `json:"shm_size,omitempty" doc:"Size of the container's /dev/shm. Default: Podman's, about 64MiB." since:"5"`
 	Hostname string   `json:"hostname,omitempty" doc:"Host name in the container. Default: the node's on the host's network, and otherwise the child's ID with a fixed suffix. A named volume preserves it." since:"5"`
 	TTY      bool     `json:"tty,omitempty" doc:"Give the container a terminal." since:"5"`
-	Network  Network  `json:"network,omitempty" enum:"private" doc:"With private, the container has its own network, which is closed to the host and to other supervisors, and reaches its siblings by name. It excludes port." since:"5"`
+	Network  Network  `json:"network,omitempty" enum:"private,host" doc:"With private, the container has its own network, which is closed to the host and to other supervisors, and reaches its siblings by name. It excludes port. With host, it listens on the node's addresses. Default: private, unless the child has a port." since:"5"`
 	Tmpfs    []string `json:"tmpfs,omitempty" doc:"Paths in the container at which to mount memory, as PATH[:OPTIONS], such as /tmp:size=64m,mode=1777." since:"5"`
 
 	ReadOnly        bool `json:"read_only,omitempty" doc:"Make the files of the container's image read-only. Volumes stay writable, and /run, /tmp and /var/tmp are in memory." since:"6"`

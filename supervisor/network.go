@@ -11,9 +11,14 @@ import (
 // Network selects the network of a container (docs/guides/names.md).
 type Network string
 
-// NetworkPrivate is a network of the container's own. It accepts connections only from siblings and
-// published ports, and reaches the siblings by name.
-const NetworkPrivate Network = "private"
+// The values of Network.
+const (
+	// NetworkPrivate is a network of the container's own. It accepts connections only from siblings and
+	// published ports, and reaches the siblings by name. It is the default of a container without a port.
+	NetworkPrivate Network = "private"
+	// NetworkHost is the network of the node. The cluster stores it as a spec without a network.
+	NetworkHost Network = "host"
+)
 
 const maxAliases = 16
 
@@ -26,7 +31,31 @@ var aliasSyntax = regexp.MustCompile(`^\w[\w.-]*$`)
 func (c *ChildSpec) IsPrivate() bool { return c.command().network().Network == NetworkPrivate }
 
 // HasOwnNetwork reports whether the child is a container that does not use the host's network.
-func (c *ChildSpec) HasOwnNetwork() bool { return c.command().network() != commandNetwork{} }
+func (c *ChildSpec) HasOwnNetwork() bool {
+	n := c.command().network()
+	return n.Network == NetworkPrivate || n.ContainerPort != 0
+}
+
+// LacksNetwork reports whether the child is a container with neither a network nor a port. In a request, that
+// selects a private network. In a stored spec, it stands for the host's.
+func (c *ChildSpec) LacksNetwork() bool {
+	return c.Port == 0 && c.Supervisor == nil && c.anyCommand().network().Network == "" && len(c.Images()) > 0
+}
+
+// WithNetworks returns a copy of the manifest in which choose has replaced the network of each container that lacks one
+// or names the host's. An empty result removes the field.
+func (s Spec) WithNetworks(choose func(Key, *ChildSpec) Network) Spec {
+	s = s.Clone()
+	walker{scope: AllWorkers, edits: true}.spec(s.Name, &s, func(k Key, c *ChildSpec) bool {
+		if named := c.anyCommand().network().Network; named == NetworkHost || c.LacksNetwork() {
+			if n := choose(k, c); n != named {
+				c.setNetwork(n)
+			}
+		}
+		return true
+	})
+	return s
+}
 
 // execNetwork validates the field network.
 func (v *validator) execNetwork(o *object, a *ExecArgs) {
@@ -34,8 +63,8 @@ func (v *validator) execNetwork(o *object, a *ExecArgs) {
 	case !o.given("network") || o.bad["network"]:
 	case !o.given("image"):
 		o.wrong("network", "network requires image")
-	case a.Network != NetworkPrivate:
-		o.wrong("network", "%.100q is not a network; use private, or omit network to use the host's", string(a.Network))
+	case a.Network != NetworkPrivate && a.Network != NetworkHost:
+		o.wrong("network", "%.100q is not a network; use private or host", string(a.Network))
 	}
 }
 
@@ -45,8 +74,8 @@ func (v *validator) network(at string, c ChildSpec, a *ExecArgs) {
 	case a.Network == NetworkPrivate && c.Port != 0:
 		v.add(at+"port",
 			"a private container has no port on the host; use container_port instead, and publish it if clients outside its supervisor need it")
-	case a.Network == "" && a.ContainerPort != 0 && c.Port == 0:
-		v.add(at+"args[0].container_port", "container_port requires port, the node's port that is mapped to it, or network: private")
+	case a.Network == NetworkHost && a.ContainerPort != 0:
+		v.add(at+"args[0].container_port", "a container on the host's network has no container_port; use port instead")
 	}
 }
 
@@ -59,7 +88,7 @@ func (v *validator) aliases(at string, c ChildSpec) {
 		v.add(at+"aliases", "a template cannot have aliases; use a child with a count")
 	case len(c.Aliases) > maxAliases:
 		v.add(at+"aliases", "%d aliases exceed the limit of %d", len(c.Aliases), maxAliases)
-	case !c.HasPort() && !c.HasOwnNetwork():
+	case !c.HasPort() && !c.HasOwnNetwork() && !c.LacksNetwork():
 		v.add(at+"aliases", "siblings cannot connect to this child; give it a port or network: private")
 	}
 	for i, alias := range c.Aliases {
@@ -102,6 +131,6 @@ func (c ChildSpec) mappedPortWarning(name string) string {
 		return ""
 	}
 	return fmt.Sprintf(
-		"%q is published only on loopback, but its port %d is open on every address of the host, and bypasses most firewalls; replace port with network: private",
+		"%q is published only on loopback, but its port %d is open on every address of the host; remove port",
 		name, c.Port)
 }

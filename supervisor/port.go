@@ -34,8 +34,7 @@ func (c *ChildSpec) HasPort() bool {
 	if c.Port != 0 || c.wantsPort() {
 		return true
 	}
-	n := c.command().network()
-	return n.Network == NetworkPrivate && n.ContainerPort != 0
+	return c.command().network().ContainerPort != 0
 }
 
 // HasPort is like ChildSpec.HasPort.

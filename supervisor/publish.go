@@ -174,8 +174,8 @@ func (v *validator) labels(at string, c ChildSpec) {
 	switch {
 	case len(c.Labels) == 0:
 		return
-	case c.Port == 0 || c.Schedule != nil:
-		v.add(at+"labels", "labels describe an endpoint, so the child needs a port and no schedule")
+	case c.Port == 0 && !c.IsPrivate() && !c.LacksNetwork() || c.Schedule != nil:
+		v.add(at+"labels", "labels describe an endpoint, so the child needs a port or a private network, and no schedule")
 	case len(c.Labels) > maxLabels:
 		v.add(at+"labels", "%d labels exceed the limit of %d", len(c.Labels), maxLabels)
 	}

@@ -145,7 +145,7 @@ type ChildSpec struct {
 	Update          *Update           `json:"update,omitempty" doc:"Pace of rollouts, drains and rebalancing. Requires one_for_one." cbor:"102,keyasint,omitempty" since:"3" change:"set" sub:"true"`
 	Port            int               `json:"port,omitempty" doc:"Port of a command; replica i gets port+i-1. Sets PORT and expands ${PORT} in args, env and probes." cbor:"103,keyasint,omitempty" since:"3"`
 	Publish         Publish           `json:"publish,omitempty" doc:"Stable TCP ports at which nodes balance connections over the command's replicas: a port, IP:PORT, an object or a list." cbor:"230,keyasint,omitempty" since:"4" change:"set"`
-	Labels          map[string]string `json:"labels,omitempty" doc:"Labels of the command's endpoint, for service discovery. Requires port." cbor:"231,keyasint,omitempty" since:"4" change:"set"`
+	Labels          map[string]string `json:"labels,omitempty" doc:"Labels of the command's endpoint, for service discovery. Requires port or a private network." cbor:"231,keyasint,omitempty" since:"4" change:"set"`
 	Aliases         []string          `json:"aliases,omitempty" doc:"Host names, besides its ID, at which private containers of the same supervisor reach the child." cbor:"232,keyasint,omitempty" since:"5" change:"set"`
 	Route           *Route            `json:"route,omitempty" doc:"Host name at which nodes serve the command over HTTPS and balance requests over its replicas, or an object." cbor:"258,keyasint,omitempty" since:"5" change:"set"`
 	Schedule        *Schedule         `json:"schedule,omitempty" doc:"Runs the command or Go behavior at set times instead of continuously." cbor:"170,keyasint,omitempty" since:"3"`

@@ -12,7 +12,6 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/supnode/supnode/cli/internal/compose/buildflags"
-	"github.com/supnode/supnode/internal/bundle"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -37,38 +36,6 @@ func (b *Build) Check() error {
 		}
 	}
 	return nil
-}
-
-// CheckContexts returns an error if the image could contain the keys of a cluster. builder is docker or podman.
-func (b *Build) CheckContexts(builder string) error {
-	names := []string{".dockerignore"}
-	if filepath.Base(builder) == "podman" {
-		names = []string{".containerignore", ".dockerignore"}
-	}
-	withSuffixes := func(prefix string) (files []string) {
-		for _, name := range names {
-			files = append(files, prefix+name)
-		}
-		return files
-	}
-	check := func(dir string, first ...string) error {
-		if !filepath.IsAbs(dir) { // it is remote
-			return nil
-		}
-		return bundle.CheckBuildContext(dir, append(first, withSuffixes(dir+string(filepath.Separator))...)...)
-	}
-	var ofDockerfile []string
-	for _, arg := range b.Args {
-		if file, ok := strings.CutPrefix(arg, "--file="); ok && filepath.IsAbs(file) {
-			ofDockerfile = withSuffixes(file)
-		} else if context, ok := strings.CutPrefix(arg, "--build-context="); ok {
-			_, dir, _ := strings.Cut(context, "=")
-			if err := check(dir); err != nil {
-				return err
-			}
-		}
-	}
-	return check(b.Args[len(b.Args)-1], ofDockerfile...)
 }
 
 // build returns the build that produces the service's image, which may be another service's, or nil.

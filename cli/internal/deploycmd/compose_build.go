@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/supnode/supnode/cli/internal/compose"
+	"github.com/supnode/supnode/cli/internal/compose/buildflags"
 	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/internal/bundle"
@@ -73,7 +74,7 @@ func (c *command) build(ctx context.Context, f *applied, b *compose.Build) (*bun
 	if err != nil {
 		return nil, err
 	}
-	if err := b.CheckContexts(program); err != nil {
+	if err := buildflags.CheckContexts(program, b.Args); err != nil {
 		return nil, err
 	}
 	platform, err := c.nodePlatform(ctx)

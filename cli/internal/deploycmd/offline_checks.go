@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/supnode/supnode/cli/internal/compose/buildflags"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/supervisor"
@@ -81,7 +82,7 @@ func (f *applied) likelyRefusals(earlier []applied) (refusals []string) {
 		}
 		for _, b := range p.Builds {
 			program, err := builder()
-			if err := cmp.Or(b.Check(), err, b.CheckContexts(program)); err != nil {
+			if err := cmp.Or(b.Check(), err, buildflags.CheckContexts(program, b.Args)); err != nil {
 				refusals = append(refusals,
 					fmt.Sprintf("apply will refuse this unless the cluster has an image of %s: %s", b.Services[0], err))
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/contexts"
 	"github.com/supnode/supnode/cli/internal/daemon"
 	"github.com/supnode/supnode/cli/internal/provision"
+	"github.com/supnode/supnode/cli/internal/provision/rotation"
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -117,9 +118,9 @@ func (c *command) renew() *cobra.Command {
 // checkNotReplaced keeps commands from issuing certificates under a CA that the cluster has left behind.
 func checkNotReplaced(dir string) error {
 	f, _ := contexts.Load() // an unreadable file is no evidence
-	saved := map[string]provision.Connection{}
+	saved := map[string]rotation.Connection{}
 	for name, c := range f.Contexts {
-		saved[name] = provision.Connection{Addrs: c.Addrs, CA: c.CA}
+		saved[name] = rotation.Connection{Addrs: c.Addrs, CA: c.CA}
 	}
 	return provision.CheckNotReplaced(dir, saved)
 }

@@ -1,18 +1,15 @@
 package provision
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/x509"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/supnode/supnode/cli/internal/provision/certfile"
-	"github.com/supnode/supnode/internal/host/durable"
+	"github.com/supnode/supnode/cli/internal/provision/rotation"
 	"github.com/supnode/supnode/internal/textutil/pemfile"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -40,7 +37,7 @@ func (p *Plan) writeRenewals() error {
 	if !p.caUntil.IsZero() {
 		ca, err := p.extend(nil, p.caUntil)
 		if err == nil {
-			err = updateFile(p.path(rpc.CAFile), ca)
+			err = certfile.Update(p.path(rpc.CAFile), ca)
 		}
 		if err != nil {
 			return fmt.Errorf("renew the CA: %w", err)
@@ -57,7 +54,7 @@ func (p *Plan) writeRenewals() error {
 
 func (p *Plan) writeRenewal(name sup.NodeName, r Renewal) error {
 	if ca := p.currentCA(); r.CA && ca != nil {
-		if err := updateFile(p.path(string(name), rpc.CAFile), ca); err != nil {
+		if err := certfile.Update(p.path(string(name), rpc.CAFile), ca); err != nil {
 			return err
 		}
 	}
@@ -70,7 +67,7 @@ func (p *Plan) writeRenewal(name sup.NodeName, r Renewal) error {
 	}
 	p.renewed[name] = renewed
 	for _, path := range p.certificatePaths(name) {
-		if err := updateFile(path, renewed); err != nil {
+		if err := certfile.Update(path, renewed); err != nil {
 			return err
 		}
 	}
@@ -105,30 +102,7 @@ func (p *Plan) moveBeginning(name sup.NodeName, latest time.Time) error {
 	if err != nil {
 		return err
 	}
-	return writeCertificates(path, certfile.Encode(moved))
-}
-
-// updateFile applies certfile.WithRenewed to a file, which may be missing or a link.
-func updateFile(path string, next *x509.Certificate) error {
-	path, err := filepath.EvalSymlinks(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
-		return err
-	}
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	renewed := certfile.WithRenewed(text, next)
-	if bytes.Equal(renewed, text) {
-		return nil
-	}
-	return writeCertificates(path, renewed)
-}
-
-func writeCertificates(path string, text []byte) error {
-	return errors.Join(durable.WriteFile(path, text), os.Chmod(path, 0o644))
+	return certfile.Write(path, certfile.Encode(moved))
 }
 
 // currentCA returns the certificate of the CA whose key belongs in the directory, or nil.
@@ -155,4 +129,11 @@ func (p *Plan) renewedFiles(c Change) map[string][]byte {
 		files[certificateFile(c.Name)] = certfile.Replace(r.certificateFile, next, r.certificate.Equal)
 	}
 	return files
+}
+
+// CheckNotReplaced returns an error if there is evidence that the CA in dir has been replaced.
+func CheckNotReplaced(dir string, saved map[string]rotation.Connection) error {
+	var servers []server
+	_ = readYAML(filepath.Join(dir, serversFile), &servers) // a directory from tls init has none
+	return rotation.Check(dir, ConfigFile, adminURLs(servers), saved)
 }

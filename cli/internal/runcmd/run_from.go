@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -67,6 +68,9 @@ func (c *command) runFrom(ctx context.Context, f *childFlags, streams jobStreams
 	default: // as with exec, the words are the whole command
 		f.entrypoint, command = command[0], command[1:]
 	}
+	if err := c.inheritSurroundings(ctx, f, top, source); err != nil {
+		return err
+	}
 	streams.input.keepOpen = true
 	if f.exec["attach"] != nil && f.exec["log"] == nil && feature.CommandDefaults.In(streams.version) { // the output may be a dump
 		f.exec["log"], streams.unlogged = supervisor.LogUnattached, true
@@ -75,11 +79,11 @@ func (c *command) runFrom(ctx context.Context, f *childFlags, streams jobStreams
 	j := job{Key: session.ChildKey(name, soleChild)}
 	var body []byte
 	// Named volumes and private networks belong to the child's supervisor.
-	if f.exec["network"] != nil || slices.ContainsFunc(source.Mounts(), func(m supervisor.Mount) bool { return m.Volume != "" }) {
+	if isPrivate(f) || slices.ContainsFunc(source.Mounts(), func(m supervisor.Mount) bool { return m.Volume != "" }) {
 		j = job{session.ChildKey(parent, name), true}
 		f.spec["id"], f.spec["restart"] = name, supervisor.Temporary
 		body, err = c.siblingSpec(ctx, f, command)
-	} else if err = c.useAccountOf(ctx, f, top); err == nil {
+	} else {
 		body, err = f.manifest(name, command, true)
 	}
 	if err == nil {
@@ -104,14 +108,21 @@ func (c *command) runFrom(ctx context.Context, f *childFlags, streams jobStreams
 	return err
 }
 
-// useAccountOf lets a command in a supervisor of its own run under the account of its source app.
-func (c *command) useAccountOf(ctx context.Context, f *childFlags, app string) error {
-	if f.exec["image"] != nil || f.exec["account_of"] != nil {
-		return nil
-	}
+func isPrivate(f *childFlags) bool {
+	var network supervisor.Network
+	return reencode(f.exec["network"], &network) == nil && network == supervisor.NetworkPrivate
+}
+
+// inheritSurroundings gives a one-off command the account of its source app, or the host's network if its source has that
+// because of a port. An older cluster does both by default.
+func (c *command) inheritSurroundings(ctx context.Context, f *childFlags, app string, source supervisor.ChildSpec) error {
 	version, err := c.clusterVersion(ctx)
-	if feature.CommandDefaults.In(version) {
-		f.exec["account_of"] = app
+	switch {
+	case err != nil || !feature.CommandDefaults.In(version):
+	case f.exec["image"] == nil:
+		f.exec.fillFrom(map[string]json.RawMessage{"account_of": strconv.AppendQuote(nil, app)})
+	case !source.HasOwnNetwork() && f.exec["container_port"] == nil:
+		f.exec.fillFrom(map[string]json.RawMessage{"network": strconv.AppendQuote(nil, string(supervisor.NetworkHost))})
 	}
 	return err
 }

@@ -157,6 +157,7 @@ func (a *Answer) Export() (sup.Export, error) {
 	if a.Cluster == nil || feature.VolumeDefaults.In(a.Cluster.Version) { // until then, the stored timeouts apply
 		m = m.WithoutVolumeDefaults()
 	}
+	m = a.AsRequest(m)
 	m.Origin = nil // it belongs to the files, not to their export
 	return sup.Export{Manifest: m.Resolved(), ETag: a.ETag}, nil
 }
@@ -192,3 +193,11 @@ const MaxPage = 1000
 
 // MaxPageBytes is the approximate JSON size limit of one Answer. A page may exceed it by one item.
 const MaxPageBytes = 512 << 10
+
+// AsRequest returns a stored manifest in the form in which a request to the answering cluster means the same.
+func (a *Answer) AsRequest(m sup.Spec) sup.Spec {
+	if a.Cluster == nil || feature.CommandDefaults.In(a.Cluster.Version) { // until then, an earlier release may read it
+		return m.WithNetworks(func(sup.Key, *sup.ChildSpec) sup.Network { return sup.NetworkHost })
+	}
+	return m
+}

@@ -36,7 +36,6 @@ type Container struct {
 	EnvFile string   // where they are written; needed until the container runs
 	Permit  string   // a file that exists only until the container runs
 	Volumes []string // operands of --volume, which replace Program.Volumes
-	Port    int      // on the host, if Program.ContainerPort is set without Program.Network
 	Hooks   string   // a directory of OCI hooks, for a private container
 	Hosts   string   // its hosts file
 	// ResolvesHostname maps Program.Hostname to the loopback address, for a container on the host's network.
@@ -116,7 +115,6 @@ func (e *Engine) RunArgs(ctx context.Context, c Container) ([]string, error) {
 	add(!bridge, "--network=host")
 	add(bridge, "--network=bridge")
 	add(bridge, "--sysctl=net.ipv4.ip_unprivileged_port_start=0") // as Docker does, for images without root
-	add(bridge && !private, "--publish=%d:%d", c.Port, p.ContainerPort)
 	if private {
 		args = append(args, "--hooks-dir="+c.Hooks, "--no-hosts", "--volume="+c.Hosts+":/etc/hosts:ro", "--dns=127.0.0.11")
 	}

@@ -84,8 +84,6 @@ type Engine struct {
 	inventory inventory
 	pulls     map[pullKey]*pull
 	failures  map[sup.Image]failure // of the last pull, by key
-	swept     chan struct{}         // closed after the next sweep; nil unless one was requested
-	sweeping  chan struct{}         // the same for the sweep that began last
 }
 
 // New returns an Engine. It does not run podman.

@@ -122,31 +122,3 @@ func TestHealthchecksBecomeProbes(t *testing.T) {
 		}
 	}
 }
-
-func TestOnlyMappingsOfThePortAreRemoved(t *testing.T) {
-	const iptables = `-A CNI-DN-1a -p tcp -m tcp --dport 8000 -j DNAT --to-destination 10.88.0.2:80
--A CNI-DN-1b -p tcp -m tcp --dport 18000 -j DNAT --to-destination 10.88.0.3:80
--A DOCKER -p tcp -m tcp --dport 8000 -j DNAT --to-destination 172.17.0.2:80
--A NETAVARK-DN-2 -d 192.0.2.1/32 -p tcp -m tcp --dport 8000 -j DNAT --to-destination 10.88.0.4:80`
-	const nftables = `table inet netavark { # handle 1
-	chain nv_2f_10_88_0_0_nm16_dnat { # handle 9
-		ip saddr 127.0.0.1 tcp dport 8000 jump NETAVARK-HOSTPORT-SETMARK # handle 30
-		tcp dport 8000 dnat ip to 10.88.0.2:80 # handle 31
-		tcp dport 800 dnat ip to 10.88.0.3:80 # handle 32`
-	const want = "[[iptables -w -t nat -D CNI-DN-1a -p tcp -m tcp --dport 8000 -j DNAT --to-destination 10.88.0.2:80] " +
-		"[nft delete rule inet netavark nv_2f_10_88_0_0_nm16_dnat handle 31]]"
-	if got := fmt.Sprint(removals("8000", iptables, nftables)); got != want {
-		t.Errorf("got %s", got)
-	}
-}
-
-func FuzzRemovals(f *testing.F) {
-	f.Add("-A CNI-DN-1 -p tcp -m tcp --dport 80 -j DNAT --to-destination 10.88.0.2:80\nchain c {\ntcp dport 80 dnat ip to 10.88.0.2:80 # handle 3")
-	f.Fuzz(func(t *testing.T, rules string) {
-		for _, args := range removals("80", rules, rules) {
-			if line := strings.Join(args, " "); !strings.HasPrefix(line, "iptables -w -t nat -D ") && !strings.HasPrefix(line, "nft delete rule inet netavark ") {
-				t.Errorf("got %q", line)
-			}
-		}
-	})
-}

@@ -16,40 +16,12 @@ const (
 	sweepAttempts = 3
 	// sweepRetry is the pause before a failed sweep is repeated.
 	sweepRetry = 30 * time.Second
-	// sweepWaitTimeout is how long a start waits for a sweep. Another program can hold up a sweep with the
-	// lock of one of the node's containers, as podman export does.
-	sweepWaitTimeout = 10 * time.Second
 	// lastSweepTimeout bounds the sweep at shutdown. The next start does the rest.
 	lastSweepTimeout = 10 * time.Second
 )
 
 // RequestSweep asks for the removal of the containers that are no longer live.
-func (e *Engine) RequestSweep() {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.swept == nil {
-		e.swept = make(chan struct{})
-	}
-	poll.Notify(e.dirty)
-}
-
-// AwaitSweep waits until the sweeps that have been requested so far are over, for at most
-// sweepWaitTimeout.
-func (e *Engine) AwaitSweep(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, sweepWaitTimeout)
-	defer cancel()
-	e.mu.Lock()
-	pending := []chan struct{}{e.sweeping, e.swept}
-	e.mu.Unlock()
-	for _, done := range pending {
-		if done != nil {
-			select {
-			case <-done:
-			case <-ctx.Done():
-			}
-		}
-	}
-}
+func (e *Engine) RequestSweep() { poll.Notify(e.dirty) }
 
 // RunSweeper serves the requests for sweeps until ctx is done. live returns the containers that run
 // or are about to. A sweep removes the node's other containers, whose processes are already dead,
@@ -63,19 +35,12 @@ func (e *Engine) RunSweeper(ctx context.Context, live func() map[ID]bool) {
 		case <-retry:
 		case <-e.dirty:
 		}
-		e.mu.Lock()
-		done := e.swept
-		e.sweeping, e.swept = done, nil
-		e.mu.Unlock()
 		retry = nil
 		err := e.sweep(ctx, live)
 		health.Report(ctx, "remove dead containers", err)
 		if err != nil && ctx.Err() == nil {
 			e.config.Log.Warn("cannot remove dead containers; retrying", "error", err)
 			retry = time.After(sweepRetry)
-		}
-		if done != nil {
-			close(done)
 		}
 	}
 }

@@ -77,6 +77,8 @@ type Network interface {
 	Siblings(sup.Key, sup.Incarnation) (names []string, listed bool, outdated <-chan struct{})
 	// ServeSiblings serves the listener of a supervisor's private container until remove closes it.
 	ServeSiblings(sup.Name, inplace.Socket) (remove func())
+	// ServeMappedPort serves the host's port of a container until remove closes it.
+	ServeMappedPort(sup.Key, sup.Incarnation, inplace.Socket) (remove func())
 	// ServeDNS serves the name server of a private container until remove closes its sockets.
 	ServeDNS(hosts string, udp, tcp *os.File) (remove func())
 	// Reserves reports whether a spec names a port, which must then not be assigned.

@@ -33,6 +33,11 @@ func (r *Runner) DialService(ctx context.Context, k sup.Key, inc sup.Incarnation
 	return r.dial(ctx, id{k, inc}, port, r.dialService)
 }
 
+// DialMapped is like DialService for the clients of a container's mapped port.
+func (r *Runner) DialMapped(ctx context.Context, k sup.Key, inc sup.Incarnation, port int) (net.Conn, error) {
+	return r.dial(ctx, id{k, inc}, port, r.dialBridge)
+}
+
 func (r *Runner) dial(
 	ctx context.Context, name id, port int,
 	connect func(context.Context, *task, int, time.Duration) (*net.TCPConn, error),
@@ -136,6 +141,10 @@ func (r *Runner) dialService(ctx context.Context, t *task, port int, maxAge time
 	if !t.program.isPrivate() {
 		return r.dialPort(ctx, t, port, maxAge)
 	}
+	return r.dialBridge(ctx, t, port, maxAge)
+}
+
+func (r *Runner) dialBridge(ctx context.Context, t *task, port int, _ time.Duration) (*net.TCPConn, error) {
 	conn, err := r.inContainer(t, func() (*net.TCPConn, error) {
 		addr, err := bridgeAddr()
 		if err != nil {

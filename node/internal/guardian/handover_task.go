@@ -42,7 +42,7 @@ type savedProcess struct {
 	BundleDir   *string // nil if it has no bundles
 	Cgroup      *cgroup.SavedGroup
 	ChildSocket inplace.FD
-	Siblings    inplace.FD   // the listener of a private network that is set up
+	Siblings    inplace.FD   // the listener of a private network that is set up, or of a mapped port
 	DNS         []inplace.FD `cbor:",omitempty"` // the UDP and TCP sockets of its name server
 	Output      inplace.FD   // 0 if the command has closed its output
 	Stderr      inplace.FD   `cbor:",omitempty"` // the same, for a command with attach

@@ -70,7 +70,11 @@ func (r *Runner) onContainerLaunched(t *task) {
 	r.removeLaunchFiles(t.spawn)
 	r.restartTimers(t)
 	const launched = true
-	if why := r.networkFailure(t, launched); why != "" {
+	why := r.networkFailure(t, launched)
+	if err := r.openMappedPort(t); err != nil {
+		why = err.Error()
+	}
+	if why != "" {
 		t.kill.recordFailure(why, why)
 		r.killGroup(t, why)
 	}

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/supnode/supnode/internal/container/podman"
@@ -18,7 +17,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// acquireImage pulls the image of a container, if p is one, and waits until its port is free.
+// acquireImage pulls the image of a container, if p is one.
 func (p Program) acquireImage(ctx context.Context, c Config, spawn agent.Spawn) (podman.Image, error) {
 	if p.Image == "" {
 		return podman.Image{}, nil
@@ -29,15 +28,7 @@ func (p Program) acquireImage(ctx context.Context, c Config, spawn agent.Spawn) 
 			credentials = s.Value
 		}
 	}
-	image, err := c.Containers.PullForStart(ctx, p.Image, credentials)
-	// Podman maps the host's port to a container with firewall rules. Rules that remain from a dead
-	// container would take the new container's connections, so they are removed first.
-	if err == nil && p.ContainerPort != 0 && !p.isPrivate() {
-		c.Containers.AwaitSweep(ctx)
-		port, _ := strconv.Atoi(p.Env[envHostPort])
-		c.Containers.RemoveStaleMapping(ctx, port)
-	}
-	return image, err
+	return c.Containers.PullForStart(ctx, p.Image, credentials)
 }
 
 // checkContainer is the preflight check of a container.

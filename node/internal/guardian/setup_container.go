@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/supnode/supnode/internal/container/podman"
@@ -53,7 +52,6 @@ func (r *Runner) containerize(prepared *preparedTask) error {
 		Env: slices.DeleteFunc(prepared.request.Env, func(entry string) bool { return strings.HasPrefix(entry, envNotifySocket+"=") }),
 	}
 	c.EnvFile, c.Permit = r.launchFiles(spawn)
-	c.Port, _ = strconv.Atoi(p.Env[envHostPort])
 	if c.Volumes, err = p.volumes(held.allowVolumes(r.config.Volumes), held.dir, prepared.filesDir); err != nil {
 		return err
 	}

@@ -51,6 +51,9 @@ func (r *Runner) prepareNetwork(spawn agent.Spawn, c *podman.Container) error {
 // serveNetwork sets up the network of a private container, unless that was done before a restart in
 // place. It then serves the names of its siblings until the network is closed.
 func (r *Runner) serveNetwork(t *task) {
+	if t.program.isMapped() && t.network != nil {
+		r.serveMappedPort(t)
+	}
 	if !t.program.isPrivate() {
 		return
 	}

@@ -124,6 +124,11 @@ func (*Runner) BridgedContainers() map[netip.Addr]string { return nil }
 // Snapshot returns nil.
 func (*Runner) Snapshot() []CommandSnapshot { return nil }
 
+// DialMapped always fails.
+func (*Runner) DialMapped(context.Context, sup.Key, sup.Incarnation, int) (net.Conn, error) {
+	return nil, errors.ErrUnsupported
+}
+
 // RouteOf returns nil.
 func (*Runner) RouteOf(context.Context, sup.Key, sup.Incarnation, *net.TCPConn) *Route { return nil }
 

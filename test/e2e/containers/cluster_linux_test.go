@@ -81,9 +81,6 @@ func (h *hosts) awaitClean() {
 		if namespaces := h.RunOn("builder", "grep -c ' /run/netns/' /proc/mounts || true"); namespaces != fmt.Sprint(mapped) {
 			return fmt.Errorf("%s network namespaces are mounted, want %d", namespaces, mapped)
 		}
-		if rules := h.RunOn("builder", "iptables -t nat -S | grep -- '-j DNAT' || true"); strings.Count(rules, "--to-destination") > mapped {
-			return fmt.Errorf("want %d port mappings:\n%s", mapped, rules)
-		}
 		return nil
 	})
 }

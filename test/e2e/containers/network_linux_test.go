@@ -3,6 +3,9 @@
 package containers
 
 import (
+	"encoding/json"
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/supnode/supnode/test/await"
@@ -55,4 +58,35 @@ children:
 	eventually(inWeb+outside, "app")
 	eventually(inWeb+"wget -qO- db", "app")
 	eventually("busybox wget -qO- 10.99.0.1:8080/cgi-bin/client", "from ", "10.99.0.254")
+}
+
+func TestPrometheusReachesEachPrivateReplica(t *testing.T) {
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	s.Write("root/www/cgi-bin/metrics", "#!/bin/sh\necho Content-Type: text/plain; echo; echo \"up{host=\\\"$(hostname)\\\"} 1\"")
+	s.Push("v1", "shop/web:1", "")
+	h := s.startHosts(2)
+	s.Write("shop.yaml", `{name: shop, children: [
+  {id: web, image: "`+registry+`/shop/web:1", count: 2, container_port: 80, ready: {http: /}, labels: {__metrics_path__: /cgi-bin/metrics}},
+  {id: site, image: "`+registry+`/shop/web:1", container_port: 80, ready: {http: /}, labels: {__metrics_path__: /index.html}}]}`)
+	h.Run("supnode apply shop.yaml")
+	listing, err := harness.Get(h.Node("n1").Admin + "/v1/endpoints?format=prometheus&private=true")
+	s.Must(err)
+	var groups []struct {
+		Targets []string
+		Labels  map[string]string
+	}
+	if s.Must(json.Unmarshal([]byte(listing), &groups)); len(groups) != 3 {
+		t.Fatalf("the targets are %s, want three", listing)
+	}
+	for _, g := range groups {
+		page, err := harness.Get(g.Targets[0] + g.Labels["__metrics_path__"])
+		want := `up{host="` + strings.Replace(g.Labels["__meta_supnode_child"], ".", "-", 1)
+		if g.Labels["instance"] == "shop/site" { // a page is not for viewers
+			want = "instead of 200 and text/plain"
+		}
+		s.Contains(fmt.Sprint(page, err), want)
+	}
 }

@@ -108,34 +108,27 @@ func TestTimersDoNotMeasurePodman(t *testing.T) {
 	}
 }
 
-func TestInterruptedStartLeavesNoDeadPort(t *testing.T) {
+func TestFirewallAppliesToMappedPort(t *testing.T) {
 	s := enter(t)
 	if s == nil {
 		return
 	}
 	s.Push("v1", "shop/web:1", "")
-	for program, mapped := range map[string]string{
-		"iptables": `-t nat -S | grep -q -- '-A [A-Z-]*HOSTPORT-DNAT.* 8000 '`,
-		"nft":      `list table inet netavark 2> /dev/null | grep -q 'dport 8000 dnat'`,
-	} {
-		if _, err := exec.LookPath(program); err == nil { // Podman uses one of them
-			s.intercept(program, `$real "$@"; status=$?
-if [ -e $dir/hold ] && $real `+mapped+`; then mv $dir/hold $dir/held; sleep 1000; fi
-exit $status`)
-		}
-	}
 	h := s.startHosts(1)
-	h.Run("supnode run web --port 8000 --container-port 80 --image " + registry + "/shop/web:1; supnode stop web/main")
-	s.Write("hold", "")
-	h.Run("exec > /dev/null 2>&1; supnode children restart web main &")
-	s.awaitFile("held")
-	s.Must(h.Node("n1").Kill())
-	h.Must(h.Node("n1").Start())
-	h.AwaitReady()
-	await.Nil(t, "the port to reach the next container", func() error {
-		out, _ := s.Try("timeout 2 busybox wget -qO- 127.0.0.1:8000")
-		return harness.Lacks(out, "v1")
-	})
+	h.Run("supnode run web --port 8000 --container-port 80 --image " + registry + "/shop/web:1")
+	const get, rule = "timeout 2 busybox wget -qO- 127.0.0.1:8000", " INPUT -p tcp --dport 8000 -j REJECT"
+	for _, change := range []string{"true", "supnode nodes restart --all", "supnode restart web"} {
+		h.Run(change)
+		await.Nil(t, "the port to reach the container after "+change, func() error {
+			out, _ := s.Try(get)
+			return harness.Lacks(out, "v1")
+		})
+		h.Run("iptables -A" + rule)
+		if out, _ := s.Try(get); strings.Contains(out, "v1") {
+			t.Errorf("after %s, the firewall lets a client pass", change)
+		}
+		h.Run("iptables -D" + rule)
+	}
 }
 
 func TestExec(t *testing.T) {

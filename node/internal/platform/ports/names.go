@@ -28,6 +28,12 @@ func (p *Publisher) ServeSiblings(n sup.Name, socket inplace.Socket) (remove fun
 	return p.Proxy.Listen(proxy.NamesListener(n), socket)
 }
 
+// ServeMappedPort implements guardian.Network.
+func (p *Publisher) ServeMappedPort(k sup.Key, inc sup.Incarnation, socket inplace.Socket) (remove func()) {
+	target := proxy.Target{Key: k, Inc: inc, LastResort: true, Mapped: true}
+	return p.Proxy.Listen(proxy.Listener{Kind: proxy.KindMapped, Name: k.String(), Target: target}, socket)
+}
+
 // ServeDNS serves the name server of a private container for the guardian, until remove closes its sockets.
 func (p *Publisher) ServeDNS(hosts string, udp, tcp *os.File) (remove func()) {
 	removeUDP := p.Proxy.Listen(proxy.Listener{Kind: proxy.KindDNSOverUDP, Name: hosts}, udp)

@@ -38,6 +38,9 @@ type Kind string
 // KindPort is a published port, whose name is its listen address.
 const KindPort Kind = "publish"
 
+// KindMapped is the host's port of a container with port and container_port. Its name is that of the child.
+const KindMapped Kind = "port"
+
 // Socket is a listening TCP socket or a bound UDP socket.
 type Socket interface {
 	syscall.Conn
@@ -48,6 +51,8 @@ type Socket interface {
 type Listener struct {
 	Kind Kind
 	Name string
+	// Target is the container of a listener of KindMapped.
+	Target Target
 }
 
 // PortListener returns the listener of a published port.
@@ -71,6 +76,8 @@ type Target struct {
 	WebSocket bool
 	// Sibling marks a connection from a private container.
 	Sibling bool
+	// Mapped marks a connection to the host's port of a container.
+	Mapped bool
 }
 
 // RefusalOf converts an error for a stream's status.

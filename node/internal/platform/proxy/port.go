@@ -25,6 +25,19 @@ func (s *server) servePort(l *listener) {
 	})
 }
 
+// serveMapped serves the host's port of a container.
+func (s *server) serveMapped(l *listener) {
+	s.forward(l, func(ctx context.Context, client net.Conn) (net.Conn, error) {
+		if err := acquire(ctx, l.account.localDials); err != nil {
+			return nil, err
+		}
+		defer func() { <-l.account.localDials }()
+		ctx = privatenet.WithClient(ctx, client.RemoteAddr().(*net.TCPAddr).AddrPort().Addr())
+		conn, _, err := s.node.dial(ctx, message{Target: &l.Target})
+		return conn, err
+	})
+}
+
 // forward joins each client of a listener to the connection that connect returns.
 func (s *server) forward(l *listener, connect func(ctx context.Context, client net.Conn) (net.Conn, error)) {
 	a := l.account

@@ -1,4 +1,5 @@
-package provision
+// Package rotation finds out whether the CA in a directory has been replaced.
+package rotation
 
 import (
 	"bytes"
@@ -21,9 +22,10 @@ type Connection struct {
 	CA    string // PEM
 }
 
-// CheckNotReplaced returns an error if there is evidence that the CA in dir has been replaced: dir holds
+// Check returns an error if there is evidence that the CA in dir has been replaced: dir holds
 // a certificate from a newer CA, or the saved connections trust only a newer CA for its servers.
-func CheckNotReplaced(dir string, saved map[string]Connection) error {
+// serverURLs is empty for a directory from tls init. Otherwise its nodes have directories with configFile.
+func Check(dir, configFile string, serverURLs []string, saved map[string]Connection) error {
 	cas := certfile.Read(filepath.Join(dir, rpc.CAFile))
 	if len(cas) == 0 {
 		return nil
@@ -36,12 +38,11 @@ func CheckNotReplaced(dir string, saved map[string]Connection) error {
 		return fmt.Errorf("the CA in %s has been replaced: %s; move the new %s and %s into that directory, or use the one that holds them",
 			dir, evidence, rpc.CAFile, rpc.CAKeyFile)
 	}
-	var servers []server
-	_ = readYAML(filepath.Join(dir, serversFile), &servers) // a directory from tls init has none
 	entries, _ := os.ReadDir(dir)
 	files := []string{rpc.CAFile}
 	for _, e := range entries {
-		if name := e.Name(); e.IsDir() && servers != nil && exists(filepath.Join(dir, name, ConfigFile)) {
+		name := e.Name()
+		if _, err := os.Stat(filepath.Join(dir, name, configFile)); err == nil && len(serverURLs) > 0 {
 			files = append(files, filepath.Join(name, rpc.CAFile), filepath.Join(name, name+".pem"))
 		} else if node, ok := strings.CutSuffix(name, "-key.pem"); ok {
 			files = append(files, node+".pem")
@@ -73,7 +74,7 @@ func CheckNotReplaced(dir string, saved map[string]Connection) error {
 		switch newer := slices.ContainsFunc(trusted, isNewer); {
 		case !newer && slices.ContainsFunc(trusted, func(o *x509.Certificate) bool { return o.CheckSignatureFrom(ca) == nil }):
 			return nil // the other connections may be those of another cluster at the same addresses
-		case newer && slices.ContainsFunc(c.Addrs, func(addr string) bool { return slices.Contains(adminURLs(servers), addr) }):
+		case newer && slices.ContainsFunc(c.Addrs, func(addr string) bool { return slices.Contains(serverURLs, addr) }):
 			evidence = replaced(fmt.Sprintf("the context %q trusts a newer CA for its servers", name))
 		}
 	}
