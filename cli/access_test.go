@@ -125,9 +125,11 @@ func TestTokensOfAClusterFromInit(t *testing.T) {
 	// The backup is older than the server's copy of the tokens.
 	r.nodes["a1"].Kill()
 	r.nodes["n1"].Leaves(syscall.SIGTERM)
-	r.run("raft recover cluster/n1/data --from backup --yes", `["admin" "ci"].`+"\nWarning: later revocations are lost")
+	r.run("raft recover cluster/n1/data --from backup --yes", `keeps the API tokens ["rescue"].`)
 	r.start("n1")
-	r.await("token list", "ci ")
+	r.await("token list"+socket, "rescue ")
+	r.refuses("ps"+ci, "unknown token")
+	r.refuses("ps", "unknown token")
 }
 
 func TestRejectedTokensFileIsAProblem(t *testing.T) {

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -21,6 +22,10 @@ type Recovery struct {
 	Gen     uint64 // the highest generation that the disk knows of
 	Wall    int64  // Unix ns
 	Other   string // the disk's own cluster, if a backup of another is restored on it
+
+	// The disk may know of revocations that are later than the state.
+	Tokens  *TokenList // if set, it replaces the stored tokens; its Index is ignored
+	Revoked []Revoked  // added to the revoked certificates
 }
 
 // Recover turns the state into that of a new cluster with a single server. It includes a Bump,
@@ -39,6 +44,7 @@ func (s *State) Recover(r Recovery) error {
 	s.Apply(r.Index, Entry{Wall: r.Wall, Clock: s.clock, Commands: commands})
 	tx := s.begin()
 	tx.setShutdown(false)
+	tx.keepRevocations(r)
 	ancestor := Former{Cluster: s.cluster}
 	members := s.members
 	s.members, s.byName = nil, map[sup.NodeName]*member{}
@@ -64,6 +70,16 @@ func (s *State) Recover(r Recovery) error {
 		s.servers = []Server{{Node: r.Node, ID: r.Raft}}
 	}
 	return s.Check()
+}
+
+// keepRevocations adopts what the disk of a recovery knows about tokens and certificates.
+func (tx *txn) keepRevocations(r Recovery) {
+	if r.Tokens != nil {
+		tx.tokens = &TokenList{Index: r.Index, Tokens: r.Tokens.Tokens}
+	}
+	all := slices.Concat(tx.revoked, r.Revoked)
+	slices.SortFunc(all, func(a, b Revoked) int { return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(b.Wall, a.Wall)) })
+	tx.revoked = slices.CompactFunc(all, func(a, b Revoked) bool { return a.Node == b.Node }) // the latest of each node
 }
 
 // Ancestors returns the clusters from which this one descends by recovery, oldest first.

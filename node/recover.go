@@ -24,7 +24,6 @@ import (
 	"github.com/supnode/supnode/internal/datadir/store"
 	"github.com/supnode/supnode/node/internal/consensus/recovery"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
-	"github.com/supnode/supnode/node/internal/consensus/view"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -43,6 +42,9 @@ type offlineRecovery struct {
 	salvage bool
 	before  uint64
 	gen     uint64 // highest generation that may have been used
+
+	tokens  *fsm.TokenList // see planAccess
+	revoked []fsm.Revoked
 
 	backup     *bundle.BackupReader // nil unless a backup is restored
 	backupFile io.Closer
@@ -125,7 +127,7 @@ func prepareRecovery(ctx context.Context, o backend.RecoveryOptions) (_ *offline
 	r.fsm.View(func(s *fsm.State) {
 		r.gen = max(r.gen, s.Gen(), sup.IncarnationOf(o.AboveToken).Gen)
 		r.Time, r.next.Former = s.Wall(), s.Cluster()
-		r.noteTokens(s)
+		r.planAccess(s)
 		for i, l := range others {
 			if m := s.Node(l.Name); m != nil {
 				others[i].Addr = m.Addr
@@ -140,19 +142,6 @@ func prepareRecovery(ctx context.Context, o backend.RecoveryOptions) (_ *offline
 }
 
 func (r *offlineRecovery) Plan() backend.RecoveryPlan { return r.RecoveryPlan }
-
-// noteTokens records the tokens that the recovery keeps. They replace the server's view at its next
-// start, because that belongs to the former cluster.
-func (r *offlineRecovery) noteTokens(s *fsm.State) {
-	if list := s.Tokens(); list != nil {
-		r.Tokens = []string{}
-		for _, t := range list.Tokens {
-			r.Tokens = append(r.Tokens, t.Name)
-		}
-	} else if _, err := os.Stat(filepath.Join(r.disk.Dir, view.TokenFile)); err == nil {
-		r.Losses = append(r.Losses, "the stored tokens are lost, and every token in admin.tokens_file works again, even a revoked one")
-	}
-}
 
 func (r *offlineRecovery) restore(snapshot io.ReadCloser) error {
 	if r.salvage {
@@ -339,7 +328,7 @@ func (r *offlineRecovery) write(dir string, now time.Time) error {
 	index := max(r.Index, r.fsm.Index()) + 1
 	if err := r.fsm.Recover(fsm.Recovery{
 		Cluster: r.Cluster, Node: r.Node, ID: r.id.ID(), Raft: disk, Index: index,
-		Gen: r.gen, Wall: now.UnixNano(), Other: r.id.Cluster(),
+		Gen: r.gen, Wall: now.UnixNano(), Other: r.id.Cluster(), Tokens: r.tokens, Revoked: r.revoked,
 	}); err != nil {
 		return err
 	}

@@ -71,8 +71,10 @@ func (c *command) raftRecover() *cobra.Command {
 				fmt.Fprintf(c.Out, "  %s\n", loss)
 			}
 			if plan.Tokens != nil {
-				fmt.Fprintf(c.Out,
-					"The cluster keeps the API tokens %q.\nWarning: later revocations are lost. Revoke those tokens again.\n", plan.Tokens)
+				fmt.Fprintf(c.Out, "The cluster keeps the API tokens %q.\n", plan.Tokens)
+				if !plan.KnowsRevocations {
+					fmt.Fprint(c.Out, "Warning: this data_dir has no record of later revocations. Revoke those tokens again.\n")
+				}
 			}
 			if o.From != "" && !cmd.Flags().Changed("above-token") {
 				fmt.Fprint(c.Out,

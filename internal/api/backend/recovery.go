@@ -38,6 +38,9 @@ type RecoveryPlan struct {
 	Settled     time.Duration  // delay between the first start and the start of children
 	Losses      []string       // what Salvage could not keep, and the requests that Before discards
 	Tokens      []string       // the names of the stored tokens; nil if the state has no list of them
+
+	// KnowsRevocations means that Tokens takes account of what the data directory has learned.
+	KnowsRevocations bool
 }
 
 // Recovery is a prepared recovery. Nothing changes until Commit is called.
