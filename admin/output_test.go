@@ -69,7 +69,10 @@ func TestEveryTextForViewersDeclaresItsOutput(t *testing.T) {
 	for s := range shown {
 		for f := range s.Fields() {
 			_, inSpec := reflect.TypeFor[sup.ChildSpec]().FieldByName(f.Name)
+			isJSON := f.Type == reflect.TypeFor[json.RawMessage]() || f.Type == reflect.TypeFor[[]json.RawMessage]()
 			switch {
+			case isJSON && isInJSON(f) && f.Tag.Get("output") == "" && s != reflect.TypeFor[sup.FlatCommand]():
+				t.Errorf(`%s.%s can hold a part of a spec, so it needs the tag output; see package redact`, s, f.Name)
 			case written[s] || s == reflect.TypeFor[sup.ChildInfo]() && inSpec:
 			case !isInJSON(f) || !isFreeText(f.Type) || f.Tag.Get("enum") != "":
 			case !slices.Contains([]string{"none", "omit", "mask", "panic", "exit"}, f.Tag.Get("output")):
@@ -102,8 +105,14 @@ func plant(v reflect.Value, depth int) (planted int) {
 			case !isInJSON(f) || !field.CanSet() && !f.Anonymous || tag == "none":
 			case tag == "":
 				planted += plant(field, depth)
+			case tag == "args":
+				field.Set(reflect.ValueOf(sup.Args("hunter2")))
+				planted++
+			case field.Type() == reflect.TypeFor[*sup.FlatCommand]():
+				field.Set(reflect.ValueOf(&sup.FlatCommand{Env: json.RawMessage(`"hunter2"`)}))
+				planted++
 			case field.Kind() == reflect.Slice:
-				field.Set(reflect.ValueOf([]string{"hunter2"}))
+				field.Set(reflect.ValueOf([]string{"program", "hunter2"}))
 				planted++
 			default:
 				field.SetString("its process crashed: panic: hunter2")

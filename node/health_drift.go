@@ -31,7 +31,7 @@ func (n *Node) driftFix() string {
 // configDrift describes the supervisors that differ from the config file.
 func (s *server) configDrift() (words []string) {
 	for _, m := range s.node.cfg.Manifests {
-		m = m.WithDefaults()
+		m = m.WithDefaults().Unescaped()
 		var changes []sup.Change
 		s.replica.FSM.View(func(state *fsm.State) {
 			if h := state.Supervisor(m.Name); h != nil && h.Status != sup.StatusStarting {

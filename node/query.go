@@ -267,7 +267,7 @@ func queryHistory(state *fsm.State, q backend.Query) (backend.Answer, error) {
 		return backend.Answer{Revisions: list}, orNil(p)
 	}
 	m, p := state.Export(q.Supervisor, *q.Revision)
-	return backend.Answer{Manifest: new(m.Clone()), ETag: state.ETag(q.Supervisor)}, orNil(p)
+	return backend.Answer{Manifest: new(m.Escaped()), ETag: state.ETag(q.Supervisor)}, orNil(p)
 }
 
 func nameNotFound(name string) *sup.Problem {

@@ -115,6 +115,7 @@ func resolveScale(_ context.Context, s service.Server, r *service.Request) (p *s
 	})
 	if apply != nil {
 		apply.Spec, p = scale.Resize(apply.Spec, last)
+		apply.Spec = apply.Spec.Escaped() // admission takes it for a user's
 		cmd.ApplyManifest = apply
 	}
 	return p

@@ -39,7 +39,7 @@ type BackupPolicy struct {
 	Every    Duration     `json:"every,omitempty" doc:"Time between backups, at least 1m. Default: 24h." cbor:"2,keyasint,omitempty"`
 	Keep     Duration     `json:"keep,omitempty" doc:"Keep every backup for this long, in addition to the newest 7, 7 daily and 4 weekly ones. Lowering it affects only later backups. Default: 48h." cbor:"3,keyasint,omitempty"`
 	MaxPause Duration     `json:"max_pause,omitempty" doc:"Longest time for which the method pause freezes the children, at most 10m. Default: 10s." cbor:"4,keyasint,omitempty"`
-	Command  []string     `json:"command,omitempty" doc:"Program and arguments that print a tar archive of the volume. They run in the child, as with supnode exec." cbor:"5,keyasint,omitempty"`
+	Command  []string     `json:"command,omitempty" output:"command" doc:"Program and arguments that print a tar archive of the volume. They run in the child, as with supnode exec." cbor:"5,keyasint,omitempty"`
 	Child    string       `json:"child,omitempty" doc:"Child in which the command or PostgreSQL runs, such as db or storage/db. Default: the only child that has the volume." cbor:"6,keyasint,omitempty"`
 	Path     string       `json:"path,omitempty" doc:"Directory within the volume that the command's archive holds, such as 18/docker. Default: the whole volume, or the data directory for the method postgres." cbor:"7,keyasint,omitempty"`
 }

@@ -11,7 +11,7 @@ type EmptySet struct {
 	Index int       `cbor:"1,keyasint"` // position in the unexpanded manifest
 	Spec  ChildSpec `cbor:"2,keyasint"`
 	// Subtree is the unexpanded Spec.Supervisor. It is JSON because CBOR omits counts.
-	Subtree json.RawMessage `cbor:"3,keyasint,omitempty"`
+	Subtree json.RawMessage `cbor:"3,keyasint,omitempty" output:"omit"`
 }
 
 func newEmptySet(index int, c ChildSpec) EmptySet {

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/supnode/supnode/internal/api/phrase"
 )
 
 // commandJSON is a command as a spec stores it: ExecArgs as JSON, in the first argument. Only this
@@ -157,6 +159,63 @@ func (c *ChildSpec) setNetwork(n Network) {
 		delete(fields, "network")
 	}
 	c.Args = append([]json.RawMessage{inJSON(fields)}, c.Args[1:]...)
+}
+
+// DiscreetArgs returns the Args that a viewer may read. Those of a command keep their structure.
+func (c ChildSpec) DiscreetArgs() []json.RawMessage {
+	args := make([]json.RawMessage, len(c.Args))
+	for i := range args {
+		args[i] = inJSON(phrase.Redacted)
+	}
+	if command := c.command().object(); command != nil {
+		redactCommand(command)
+		args[0] = inJSON(command)
+	}
+	return args
+}
+
+// editTexts replaces each value of a command's env, and each of its arguments that is no shell script, by the
+// result of edit, which gets no variable for an argument. It writes to the array of c.Args, and skips a
+// command that lacks the marker.
+func (c *ChildSpec) editTexts(marker string, edit func(command *ExecArgs, variable, text string) string) {
+	next := *c
+	if c.FlatCommand != nil {
+		next = c.nested()
+	}
+	hasMarker := func(arg json.RawMessage) bool { return commandJSON(arg).mayHold(marker) }
+	if next.Behavior != ExecBehavior || !slices.ContainsFunc(next.Args, hasMarker) {
+		return
+	}
+	a, _ := ParseExecArgs(next.Args)
+	fields := next.command().object()
+	env, _ := fields["env"].(map[string]any)
+	listed, _ := fields["args"].([]any)
+	if len(a.Args) != len(listed)+len(next.Args)-1 { // an invalid command does not start
+		return
+	}
+	changed := false
+	for _, variable := range sortedKeys(a.Env) {
+		if text := edit(&a, variable, a.Env[variable]); text != a.Env[variable] {
+			env[variable], changed = text, true
+		}
+	}
+	scripts := shellScripts(a.Command, a.Args)
+	for i, arg := range a.Args {
+		if slices.Contains(scripts, i) {
+			continue
+		}
+		switch text := edit(&a, "", arg); {
+		case text == arg:
+		case i < len(listed):
+			listed[i], changed = text, true
+		default:
+			next.Args[1+i-len(listed)], changed = inJSON(text), true
+		}
+	}
+	if changed {
+		next.Args[0] = inJSON(fields)
+		*c = next
+	}
 }
 
 // commandNetwork holds the fields that give a container its own network.

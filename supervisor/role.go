@@ -7,7 +7,7 @@ type Role string
 
 // The roles.
 const (
-	RoleViewer   Role = "viewer"   // read access, including children's args and env
+	RoleViewer   Role = "viewer"   // read access, without arguments, values of env and output
 	RoleOperator Role = "operator" // manages supervisors and children
 	RoleAdmin    Role = "admin"    // manages the cluster
 )

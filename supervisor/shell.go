@@ -12,8 +12,32 @@ import (
 var (
 	shellVariable = regexp.MustCompile(`(?:^|[=:/,@])(\$[A-Z_][A-Z0-9_]*|\$\{\w+\}|%\(ENV_\w+\)s)`)
 	shellOperator = regexp.MustCompile(`^(\|\|?|&&?|;|<|[12&]?>>?|2>&1)$`)
+	scriptOption  = regexp.MustCompile(`^-[a-zA-Z]*c[a-zA-Z]*$`)
+	valueOption   = regexp.MustCompile(`^[-+][a-zA-Z]*[oO]$`)
 	shells        = []string{"ash", "bash", "busybox", "dash", "fish", "ksh", "sh", "zsh"}
 )
+
+// shellScripts returns the indexes of the arguments that follow a shell's -c. The shell may itself be an
+// argument, as of env or tini.
+func shellScripts(command string, args []string) (scripts []int) {
+	isShell := func(word string) bool { return slices.Contains(shells, path.Base(word)) }
+	afterShell, awaitsScript := isShell(command), false
+	for i, arg := range args {
+		isOption := strings.HasPrefix(arg, "-") || strings.HasPrefix(arg, "+")
+		switch {
+		case !afterShell:
+			afterShell = isShell(arg)
+		case isOption:
+			awaitsScript = awaitsScript || scriptOption.MatchString(arg)
+		case i > 0 && valueOption.MatchString(args[i-1]): // as in -o pipefail
+		case awaitsScript:
+			scripts, afterShell, awaitsScript = append(scripts, i), false, false
+		default: // the file of a script, or an applet of busybox
+			afterShell = isShell(arg)
+		}
+	}
+	return scripts
+}
 
 // shellSyntaxWarning returns a warning if the command's args or env appear to contain shell syntax.
 func (c ChildSpec) shellSyntaxWarning(name string) string {
@@ -46,12 +70,9 @@ func (c ChildSpec) shellSyntaxWarning(name string) string {
 			}
 		}
 	}
-	for _, variable := range sortedKeys(c.Secrets) {
-		expanded = append(expanded, "${"+variable+"}", "x")
-	}
-	expand = strings.NewReplacer(expanded...).Replace
 	for _, variable := range sortedKeys(a.Env) {
-		if found := shellVariable.FindStringSubmatch(expand(a.Env[variable])); found != nil {
+		withoutReferences := referenceText.ReplaceAllString(a.Env[variable], "x") // CheckReferences judges those
+		if found := shellVariable.FindStringSubmatch(withoutReferences); found != nil {
 			return warn(found[1], "env."+variable)
 		}
 	}

@@ -126,7 +126,7 @@ func (i *Intensity) Named() (field, wrong string) {
 type ChildSpec struct {
 	ID              ChildID           `json:"id,omitempty" doc:"Child ID, unique within the supervisor." cbor:"1,keyasint,omitempty" change:"-" sub:"true"`
 	Behavior        string            `json:"behavior,omitempty" doc:"Behavior to run: exec for a command, or the name of a registered Go behavior." cbor:"2,keyasint,omitempty"`
-	Args            []json.RawMessage `json:"args,omitempty" doc:"Arguments of the command or behavior. With behavior: exec, the first is a [Command](#command) and the others are appended to its arguments." cbor:"3,keyasint,omitempty"`
+	Args            []json.RawMessage `json:"args,omitempty" output:"args" doc:"Arguments of the command or behavior. With behavior: exec, the first is a [Command](#command) and the others are appended to its arguments." cbor:"3,keyasint,omitempty"`
 	Restart         Restart           `json:"restart,omitempty" enum:"permanent,transient,temporary" doc:"Restart type: permanent (the default) restarts after any exit, transient only after a failure, temporary never." cbor:"4,keyasint,omitempty" sub:"true"`
 	Selector        *Selector         `json:"selector,omitempty" doc:"Node selector. Default: the supervisor's selector." cbor:"5,keyasint,omitempty"`
 	ShutdownTimeout *Duration         `json:"shutdown_timeout,omitempty" doc:"Time allowed for a graceful stop before the child is killed. Default: 30s for a command, 1m with a named volume, or 5s for a Go behavior." cbor:"6,keyasint,omitempty"`
@@ -164,7 +164,7 @@ type ChildSpec struct {
 	// Implied is set by WithDefaults and by the leader. It is nil if nothing is implied.
 	Implied *Implied `json:"-" cbor:"1530,keyasint,omitempty" since:"12,optional" change:"-"`
 
-	*FlatCommand `cbor:"-"`
+	*FlatCommand `cbor:"-" output:"omit"`
 }
 
 // Spec is a supervisor's manifest. As with ChildSpec, documentation is generated from the field

@@ -26,8 +26,8 @@ func TestUpgradeKeepsTokensFiles(t *testing.T) {
 		at.Refuses("SUPNODE_TOKEN=guess supnode logs app", "token")
 	}
 	server.Refuses(root+"supnode token import "+tokens, "cluster upgrade")
-	// References to secrets stay literal until the upgrade is final. Other names always do.
-	const manifest = `{name: env, children: [{id: a, command: /bin/sh, args: [-c, "echo $TEXT; exec sleep 999"], secrets: {PW: pw}, env: {TEXT: "${PW}:${OTHER}"}}]}`
+	// References to secrets stay literal until the upgrade is final.
+	const manifest = `{name: env, children: [{id: a, command: /bin/sh, args: [-c, "echo $TEXT; exec sleep 999"], secrets: {PW: pw}, env: {TEXT: "${PW}:$${OTHER}"}}]}`
 	server.Run(ci+"echo hunter2 | supnode secrets put pw; echo '"+manifest+"' | supnode apply --watch 0 - 2>&1", "passed literally until")
 	server.Await(ci+"supnode logs env", "${PW}:${OTHER}")
 	server.Refuses(root+"supnode cluster upgrade", "TEXT of env/a")

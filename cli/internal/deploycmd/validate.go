@@ -63,6 +63,9 @@ func (c *command) validateAll(files []applied, strict bool) error {
 			continue
 		}
 		spec, fields := backend.ParseManifest(body)
+		if len(fields) == 0 {
+			fields = unresolvedReferences(spec)
+		}
 		if len(fields) > 0 {
 			wrong = append(wrong, f.manifest.locate(fields)...)
 			continue
@@ -101,4 +104,13 @@ func (f applied) failsStrict() bool {
 	}
 	spec, _ := backend.ParseManifest(f.manifest.body())
 	return len(warning.Strict(&spec, new(spec.WithDefaults()), time.Now())) > 0
+}
+
+// unresolvedReferences is the part of the leader's check that needs no secret. ParseManifest omits it, because a
+// config file must still load if its supervisors were created before that check.
+func unresolvedReferences(spec supervisor.Spec) []supervisor.FieldError {
+	if p := spec.WithDefaults().CheckReferences(func(*supervisor.ChildSpec, string) bool { return false }); p != nil {
+		return p.Errors
+	}
+	return nil
 }

@@ -47,7 +47,11 @@ func (c *command) runFrom(ctx context.Context, f *childFlags, streams jobStreams
 	if err != nil {
 		return fmt.Errorf("decode response: %w", err)
 	}
-	parent, source, err := declaredChild(&manifest, unknown, path)
+	sources, err := c.asWritten(ctx, manifest)
+	if err != nil {
+		return err
+	}
+	parent, source, err := declaredChild(&sources, unknown, path)
 	if err != nil {
 		return err
 	}
@@ -125,6 +129,20 @@ func (c *command) inheritSurroundings(ctx context.Context, f *childFlags, app st
 		f.exec.fillFrom(map[string]json.RawMessage{"network": strconv.AppendQuote(nil, string(supervisor.NetworkHost))})
 	}
 	return err
+}
+
+// asWritten adds the escapes that the export of a Compose project lacks, because a one-off command is no part
+// of the project. A cluster that has not been upgraded may have a leader that would not remove them.
+func (c *command) asWritten(ctx context.Context, manifest supervisor.Spec) (supervisor.Spec, error) {
+	if !manifest.Compose {
+		return manifest, nil
+	}
+	version, err := c.clusterVersion(ctx)
+	if err != nil || !feature.CommandDefaults.In(version) {
+		return manifest, err
+	}
+	manifest.Compose = false
+	return manifest.Escaped(), nil
 }
 
 // claimingFields give a child something that a manifest could claim, so they exclude one_off.

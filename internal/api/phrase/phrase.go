@@ -30,3 +30,6 @@ const SelectorForms = `a selector is "local_first", "round_robin", "least_loaded
 
 // NoLimits begins the reason of a node that cannot enforce a command's limits. The leader recognizes it.
 const NoLimits = "cannot enforce limits on this node"
+
+// Redacted replaces an argument, the value of a variable or the content of a file for a viewer.
+const Redacted = "[redacted]"

@@ -1,18 +1,22 @@
-// Package redact removes the output of programs, which may contain secrets, from what viewers read.
+// Package redact removes the input and output of programs, which may contain secrets, from what viewers read.
 //
 // Every text field that a viewer can read declares its content in the struct tag "output":
 //
-//	none   It never quotes a program.
-//	omit   It is output, and viewers get an empty string.
-//	mask   It is output whose presence has a meaning, so viewers get supervisor.ForOperators.
-//	panic  It may end in the message of a panic that crashed a node.
-//	exit   It is the Detail of a supervisor.Exit, whose other fields decide.
+//	none     It never quotes a program.
+//	omit     Viewers get the zero value.
+//	mask     It is output whose presence has a meaning, so viewers get phrase.ForOperators.
+//	panic    It may end in the message of a panic that crashed a node.
+//	exit     It is the Detail of a supervisor.Exit, whose other fields decide.
+//	args     It is the Args of a child, whose Behavior decides.
+//	command  It lists a program and its arguments, and viewers get only the program.
 //
 // A test in package admin fails for a field without the tag.
 package redact
 
 import (
+	"encoding/json"
 	"reflect"
+	"slices"
 	"sync"
 
 	"github.com/supnode/supnode/internal/api/phrase"
@@ -60,6 +64,15 @@ func redact(v reflect.Value) {
 				value.SetString((&sup.Exit{Reason: sup.ExitNodeDown, Detail: value.String()}).Discreet().Detail)
 			case tag == "exit":
 				value.SetString(v.Addr().Interface().(*sup.Exit).Discreet().Detail)
+			case tag == "args":
+				args := value.Addr().Interface().(*[]json.RawMessage)
+				*args = sup.ChildSpec{Behavior: v.FieldByName("Behavior").String(), Args: *args}.DiscreetArgs()
+			case tag == "command":
+				words := value.Addr().Interface().(*[]string)
+				*words = slices.Clone(*words)
+				for i := 1; i < len(*words); i++ {
+					(*words)[i] = phrase.Redacted
+				}
 			default:
 				value.SetZero()
 			}
