@@ -35,6 +35,9 @@ func (g *gate) authorize(r *http.Request, pattern string) (who *Token, recheck f
 	if p := g.awaitTokens(r.Context(), secret, pattern); p != nil {
 		return nil, valid, p
 	}
+	if p := g.checkStranger(r); p != nil {
+		return nil, valid, p
+	}
 	who, p = g.check(secret, role, request)
 	if p != nil && p.Code == sup.CodeNotAServer && pattern == metricsPattern {
 		return nil, valid, g.authorizeAtServer(r.Context(), secret)

@@ -34,6 +34,9 @@ type gate struct {
 	audit  audit
 	routes map[string]route // by the mux's pattern
 
+	insecure bool     // see Options
+	guests   []uint32 // further users whom a node without tokens admits
+
 	authority auth.Authority // nil if the backend has none
 
 	load memoryBudget

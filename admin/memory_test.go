@@ -412,6 +412,8 @@ func (m *memory) Backup(context.Context) (io.WriterTo, error) {
 
 func (m *memory) Permit(context.Context) error { return m.permit }
 
+func (m *memory) LeaderHasTokens() bool { return m.permit != nil }
+
 func (m *memory) Status() node.Status {
 	return node.Status{Node: "n1", Role: "leader", Leader: m.leader, Term: 2, CommitIndex: 7, AppliedIndex: 7, Version: "test",
 		Servers: []node.Server{{Name: "n1", Addr: "127.0.0.1:7101"}}}

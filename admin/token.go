@@ -53,7 +53,7 @@ type Tokens struct {
 	changed atomic.Pointer[func()] // optional; called by Set
 }
 
-// NewTokens returns a token set. An empty list disables authentication.
+// NewTokens returns a token set. An empty list means the same as in Options.
 func NewTokens(list []Token) *Tokens {
 	t := &Tokens{open: len(list) == 0}
 	t.Set(list)

@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/supnode/supnode/cli/internal/session"
+	"github.com/supnode/supnode/internal/host/localpeer"
 	"github.com/supnode/supnode/test/expect"
 )
 
@@ -183,6 +184,9 @@ func TestConfigCheckStartsNothing(t *testing.T) {
 	write(good)
 	open := file + ": warning: admin.listen 127.0.0.1:8101 has no tokens: any local user can control this cluster and run allowed commands as supnode's user; " +
 		"set admin.tokens_file, or use admin.socket with admin.listen: off\n"
+	if localpeer.Supported() {
+		open = ""
+	}
 	status, out, errs := run(t, "config check "+file, "")
 	want := file + " is valid: node n1, server 1 of 1; data in " + dir + "/data, node port 127.0.0.1:7101, admin http://127.0.0.1:8101\n"
 	if status != 0 || out != want || errs != open {

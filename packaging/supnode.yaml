@@ -18,7 +18,8 @@ cluster:
 #   tls: {ca: ca.pem, cert: n1.pem, key: n1-key.pem}
 
 admin:
-  listen: 127.0.0.1:8101        # open to all local users; remote access needs tokens_file and tls
+  socket: /run/supnode/admin.sock # root's commands on this host use it
+  listen: off                   # set tokens_file before you open a port, such as 127.0.0.1:8101
 
 exec:
   enabled: true

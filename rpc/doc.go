@@ -4,7 +4,8 @@
 // Every connection starts with a handshake that carries the protocol version, both node names and
 // the traffic class. Nodes are identified by name, not by address, so a node can be reached through
 // a proxy or at a new address. With TLS, both ends prove their names with a certificate from the
-// cluster CA. Without TLS, a port uses only loopback addresses unless Config.Insecure is set.
+// cluster CA. Without TLS, a port uses only loopback addresses, and talks only to processes of root
+// and of its own user, unless Config.Insecure is set.
 //
 // A port reaches its own node at its listener, whatever address the caller gives. It remembers the
 // addresses of host names, and uses them while the name servers are slow or down.

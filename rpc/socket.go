@@ -54,6 +54,10 @@ func (p *Port) dialSocket(ctx context.Context, addr string, to sup.NodeName) (ne
 	if err != nil {
 		return nil, fmt.Errorf("cannot reach node %s: %w", to, err)
 	}
+	if err := p.checkServer(raw, to); err != nil {
+		raw.Close()
+		return nil, err
+	}
 	p.tune(raw)
 	return raw, nil
 }

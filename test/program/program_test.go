@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/supnode/supnode/internal/host/localpeer"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
@@ -81,6 +82,7 @@ func starts(t *testing.T, notes string) (all []start) {
 // A program that calls Main is a complete supnode. Its dev command runs three nodes, its CLI starts
 // its behavior, and the actor fails over when its node is killed.
 func TestCustomProgramIsFullSupnode(t *testing.T) {
+	needPeerUsers(t)
 	t.Parallel()
 	path := greeter(t)
 	base, notes := machine.Base(3), filepath.Join(t.TempDir(), "notes")
@@ -193,6 +195,7 @@ func TestExamplesAreFullSupnodes(t *testing.T) {
 		"task-scheduler": {[]string{"names", "call", "scheduler", "scheduler.schedule", `{"Name": "backup", "Every": 5000000000}`}, "1"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			needPeerUsers(t)
 			t.Parallel()
 			path, base := machine.Program(t, "examples/"+name), machine.Base(1)
 			p := run(t, path, nil, "dev", "--nodes", "1", "--base-port", fmt.Sprint(base))
@@ -208,5 +211,12 @@ func TestExamplesAreFullSupnodes(t *testing.T) {
 			})
 			p.Leaves(os.Interrupt)
 		})
+	}
+}
+
+// needPeerUsers skips a test whose clients lack the token that dev would require.
+func needPeerUsers(t *testing.T) {
+	if !localpeer.Supported() {
+		t.Skip("needs sock_diag")
 	}
 }

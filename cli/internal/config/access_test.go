@@ -23,8 +23,7 @@ func TestAccessControlSettings(t *testing.T) {
 		name, old, new string
 		wrong, warned  string
 	}{
-		{"a plain node port beside tokens", admin, "  tokens_file: " + tokens, "", "any local user can act as a node"},
-		{"a socket alone", admin, "  listen: off\n  socket: a.sock", "", "any local user can act as a node"},
+		{"an insecure API on loopback", admin, "  insecure: true", "", "any local user can control this cluster"},
 		{"nothing at all", admin, "  listen: off", "admin.socket is required", ""},
 		{"a socket for everybody", admin, "  listen: off\n  socket: a.sock\n  socket_mode: \"0666\"", "", "admin.socket_mode 0666: any local user"},
 		{"a mode that is none", admin, "  socket: a.sock\n  socket_mode: \"rw\"", "invalid mode", ""},

@@ -15,6 +15,7 @@ import (
 
 	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/host/fileperm"
+	"github.com/supnode/supnode/internal/host/localpeer"
 	"github.com/supnode/supnode/internal/manifest/yamlfile"
 	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/internal/textutil/pemfile"
@@ -95,7 +96,7 @@ func (l *loader) rpc() {
 		l.wrong["rpc.listen"], l.wrong["rpc.advertise"] = true, true
 	}
 	out.Insecure = in.Insecure
-	if out.Agents = sup.Role(cmp.Or(in.Agents, string(sup.RoleOperator))); out.Agents != sup.RoleOperator && out.Agents != sup.RoleViewer {
+	if out.Agents = sup.Role(cmp.Or(in.Agents, string(sup.RoleViewer))); out.Agents != sup.RoleOperator && out.Agents != sup.RoleViewer {
 		l.errorf("rpc.agents", "invalid role %q: expected operator or viewer", in.Agents)
 	}
 	switch {
@@ -196,7 +197,7 @@ func (l *loader) admin() {
 		l.plainNodePort(true)
 	}
 	switch loopback := textutil.IsLoopback(listen); {
-	case loopback && !guarded:
+	case loopback && !guarded && (in.Insecure || !localpeer.Supported()):
 		l.warn("admin.listen %s has no tokens: any local user can control this cluster and run allowed commands "+
 			"as supnode's user; set admin.tokens_file, or use admin.socket with admin.listen: off", listen)
 	case loopback || in.TLS != nil && guarded:
@@ -211,7 +212,7 @@ func (l *loader) admin() {
 	if port := l.out.Node.RPC.Listen; addrsConflict(listen, port) {
 		l.errorf("admin.listen", "admin.listen %s conflicts with the node port %s; choose another port", listen, port)
 	}
-	l.out.Admin.Listen, l.out.Node.Admin = listen, listen
+	l.out.Admin.Listen, l.out.Node.Admin, l.out.Admin.Insecure = listen, listen, in.Insecure
 	if in.TLS == nil {
 		return
 	}
@@ -232,10 +233,10 @@ func (l *loader) plainNodePort(tokens bool) {
 		return
 	}
 	at := l.out.Node.RPC.Listen
-	switch {
-	case textutil.IsLoopback(at):
+	switch loopback := textutil.IsLoopback(at); {
+	case loopback && !localpeer.Supported():
 		l.warn("the node port %s has no TLS: any local user can act as a node without a token; set rpc.tls", at)
-	case tokens:
+	case !loopback && tokens:
 		l.errorf("rpc.insecure", "the node port %s has no TLS, so anyone who can reach it bypasses admin.tokens_file; set rpc.tls", at)
 	}
 }

@@ -26,7 +26,8 @@ type Admin struct {
 	Mode       os.FileMode
 	TLS        *TLS // nil: plain HTTP
 	TokensFile string
-	Tokens     []admin.Token // if empty, every client has full access
+	Tokens     []admin.Token // if empty, root and the node's user have full access
+	Insecure   bool          // so has everyone else
 }
 
 // TLS names a certificate and key in PEM files.

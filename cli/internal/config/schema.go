@@ -45,8 +45,8 @@ type rpcBlock struct {
 	Listen    string      `yaml:"listen" doc:"HOST:PORT to listen on. Defaults to this node's addr in cluster.servers."`
 	Advertise string      `yaml:"advertise" doc:"HOST:PORT that other nodes dial. Defaults to the addr in cluster.servers, or to rpc.listen on an agent."`
 	TLS       *rpcTLSPart `yaml:"tls" doc:"Mutual TLS, required for non-loopback addresses. Create the files with supnode tls init."`
-	Insecure  bool        `yaml:"insecure" default:"false" doc:"Allow non-loopback addresses without TLS. For isolated test networks only; logs a warning at startup."`
-	Agents    string      `yaml:"agents" default:"operator" doc:"With tokens enabled, the role of requests that programs on agents make without a client token: operator or viewer. See docs/operating/security.md."`
+	Insecure  bool        `yaml:"insecure" default:"false" doc:"Without TLS, allow non-loopback addresses, and nodes or tunnels that run as other users. Anyone who reaches the port then controls the cluster; logs a warning at startup."`
+	Agents    string      `yaml:"agents" default:"viewer" doc:"If the cluster has tokens, the role of requests that programs on agents make without a client token: operator or viewer. See docs/operating/security.md."`
 }
 
 type rpcTLSPart struct {
@@ -56,10 +56,10 @@ type rpcTLSPart struct {
 }
 
 type adminBlock struct {
-	Listen     string        `yaml:"listen" default:"127.0.0.1:8101" doc:"HOST:PORT, or off to use only the socket. Without tokens_file it must be a loopback address, and every local user has full access."`
+	Listen     string        `yaml:"listen" default:"127.0.0.1:8101" doc:"HOST:PORT, or off to use only the socket. Without tokens_file it must be a loopback address, and admits only root and the node's user."`
 	Socket     string        `yaml:"socket" doc:"Path of a Unix socket that grants full access without a token. Connect with --addr unix:PATH."`
 	SocketMode string        `yaml:"socket_mode" doc:"Socket permissions as a string; the default is \"0600\". Use \"0660\" in a setgid directory to admit that directory's group."`
-	Insecure   bool          `yaml:"insecure" default:"false" doc:"Allow non-loopback addresses without tokens. For isolated test networks only; logs a warning at startup."`
+	Insecure   bool          `yaml:"insecure" default:"false" doc:"Without tokens, allow non-loopback addresses, other users and proxies. Anyone who reaches the port then controls the cluster; logs a warning at startup."`
 	TLS        *adminTLSPart `yaml:"tls" doc:"Serve HTTPS."`
 	TokensFile string        `yaml:"tokens_file" doc:"File of bearer tokens and their roles: viewer, operator or admin. Create tokens with supnode token new."`
 }

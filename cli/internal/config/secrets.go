@@ -38,9 +38,11 @@ func (l *loader) warnOfExposure() {
 	if !isServer || n.Secrets.KeyFile == "" && n.Exec.Uploads == "" {
 		return
 	}
-	if n.RPC.Agents != sup.RoleViewer || l.in.Admin.TokensFile == "" {
-		l.warn("agents are operators: they can read every secret and run any code on nodes with exec.uploads; " +
-			"set admin.tokens_file and rpc.agents: viewer")
+	const operators = "agents are operators: they can read every secret and run any code on nodes with exec.uploads; "
+	if l.in.Admin.TokensFile == "" {
+		l.warn(operators + "set admin.tokens_file")
+	} else if n.RPC.Agents != sup.RoleViewer {
+		l.warn(operators + "set rpc.agents: viewer")
 	}
 	if n.Exec.Enabled && len(n.Exec.Users) == 0 && n.Exec.Accounts == "" && !hasAccounts(n.DataDir) {
 		l.warn("exec.users is empty: commands on this server run as supnode's user, so whoever starts them can read " +

@@ -24,7 +24,7 @@ func TestKeyFileIsCheckedAndExposureWarns(t *testing.T) {
 	if err != nil || c.Node.Secrets.KeyFile != filepath.Join(dir, "key") {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"rpc.agents: viewer", "set exec.users"} {
+	for _, want := range []string{"set admin.tokens_file", "set exec.users"} {
 		if !strings.Contains(strings.Join(c.Warnings, "\n"), want) {
 			t.Errorf("no warning has %q: %q", want, c.Warnings)
 		}

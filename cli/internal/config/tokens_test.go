@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/supnode/supnode/admin"
+	"github.com/supnode/supnode/internal/host/localpeer"
 )
 
 func writeTokens(t *testing.T, text string) string {
@@ -74,12 +75,13 @@ func TestTokensAllowNonLoopbackAdmin(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(c.Admin.Tokens) != 1 || len(c.Warnings) != 2 || !strings.Contains(c.Warnings[0], "any local user can act as a node") || !strings.Contains(c.Warnings[1], "without admin.tls") {
+	warnings := strings.Join(c.Warnings, "\n")
+	if len(c.Admin.Tokens) != 1 || strings.Contains(warnings, "act as a node") == localpeer.Supported() || !strings.Contains(warnings, "without admin.tls") {
 		t.Errorf("%+v, %q", c.Admin, c.Warnings)
 	}
 	cert, key := pair(t, t.TempDir(), "n1")
 	c, err = parse("n1.yaml", []byte(strings.Replace(src, "exec:\n", "  tls: {cert: "+cert+", key: "+key+"}\nexec:\n", 1)), "/")
-	if err != nil || len(c.Warnings) != 1 {
+	if err != nil || len(c.Warnings) > 0 && localpeer.Supported() {
 		t.Errorf("%v, %+v", err, c)
 	}
 	// Errors point into the tokens file.

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -25,6 +26,7 @@ import (
 	"github.com/supnode/supnode/internal/format"
 	"github.com/supnode/supnode/internal/host/crash"
 	"github.com/supnode/supnode/internal/host/inplace"
+	"github.com/supnode/supnode/internal/host/localpeer"
 	"github.com/supnode/supnode/node"
 	"golang.org/x/sys/unix"
 )
@@ -167,7 +169,7 @@ func CheckTakeover(file string, cfg *config.Config, version string, in io.Reader
 	if _, err := Check(file, cfg); err != nil {
 		return err
 	}
-	if err := errors.Join(cfg.Node.Validate(), checkAdminListeners(t, cfg.Admin), checkUploads(cfg)); err != nil {
+	if err := errors.Join(cfg.Node.Validate(), checkAdminListeners(t, cfg.Admin), checkUploads(cfg), checkLinks(cfg.Node)); err != nil {
 		return err
 	}
 	if t.Fixed["node.data_dir"] != "" {
@@ -210,4 +212,29 @@ func checkUploads(cfg *config.Config) error {
 		}
 	}
 	return nil
+}
+
+// checkLinks refuses a takeover after which the node port would reject a tunnel, or a node of another user.
+func checkLinks(n node.Config) error {
+	if n.RPC.TLS != nil || n.RPC.Insecure {
+		return nil
+	}
+	check := func(addr string, peers func(*net.TCPAddr) error) error {
+		at, err := net.ResolveTCPAddr("tcp", addr)
+		if err != nil {
+			return nil // no link can use it
+		}
+		if stranger, ok := errors.AsType[localpeer.Stranger](peers(at)); ok {
+			return fmt.Errorf("the node would lose its link with %s at %s, because without rpc.tls it talks only to root and its own user; "+
+				"first set rpc.insecure: true in the config file of every node", string(stranger), addr)
+		}
+		return nil
+	}
+	err := check(n.RPC.Listen, localpeer.CheckClients)
+	for _, s := range n.Servers {
+		if s.Name != n.Name {
+			err = cmp.Or(err, check(s.Addr, localpeer.CheckListener))
+		}
+	}
+	return err
 }

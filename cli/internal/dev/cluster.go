@@ -15,6 +15,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/eventline"
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/internal/api/httpclient"
+	"github.com/supnode/supnode/internal/host/localpeer"
 	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
 )
@@ -29,9 +30,9 @@ type Options struct {
 	// Application means that the executable has code of its own, which replaces the demo.
 	Application bool
 
-	// Deploy, if set, replaces the demo too. It is called once the nodes are ready, with their addresses
-	// and the flag that suggested commands need. If it fails, the cluster stops.
-	Deploy func(ctx context.Context, addrs []string, addrFlag string) error
+	// Deploy, if set, replaces the demo too. It is called once the nodes are ready, with their addresses, their
+	// token, if any, and the flag that suggested commands need. If it fails, the cluster stops.
+	Deploy func(ctx context.Context, addrs []string, token, addrFlag string) error
 	// Tags holds the tags of nodes by their names, n1 and so on.
 	Tags map[string]map[string]string
 	// Containers lets the nodes run any image, with any volume.
@@ -39,7 +40,8 @@ type Options struct {
 	// AlwaysShowAddr means that commands without --addr would reach another cluster.
 	AlwaysShowAddr bool
 
-	calm time.Duration // between the steps of chaos; 0 = calmFor
+	calm       time.Duration // between the steps of chaos; 0 = calmFor
+	needsToken bool          // the kernel does not name the users of connections
 
 	Executable string   // the supnode program
 	Env        []string // additional environment for the nodes
@@ -63,6 +65,7 @@ type cluster struct {
 	events    chan sup.Event
 	chaos     *chaos // nil = none
 	lines     *eventline.Writer
+	token     string    // empty unless needsToken
 	fresh     bool      // the directory is temporary
 	parent    int       // the process that started this one
 	began     time.Time // start time; older events are not printed
@@ -71,6 +74,7 @@ type cluster struct {
 // Run runs a cluster until ctx is done, then stops it and removes its temporary files.
 func Run(ctx context.Context, o Options) (err error) {
 	o.calm = cmp.Or(o.calm, calmFor)
+	o.needsToken = o.needsToken || !localpeer.Supported()
 	c := &cluster{Options: o, processes: map[string]*process{}, exits: make(chan *process), events: make(chan sup.Event),
 		lines: eventline.New(o.Out), parent: os.Getppid()}
 	cleanup, err := c.prepare()
@@ -78,7 +82,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return err
 	}
-	c.launcher = newLauncher(o.Executable, o.Env)
+	c.launcher = newLauncher(o.Executable, c.nodeEnv())
 	defer c.launcher.close()
 	defer c.stop()
 	c.began = time.Now()
@@ -138,6 +142,11 @@ func (c *cluster) prepare() (cleanup func() error, err error) {
 		cleanup = func() error {
 			c.chaos.close()
 			return before()
+		}
+	}
+	if c.needsToken {
+		if err := c.makeCredentials(); err != nil {
+			return cleanup, fmt.Errorf("create a token and certificates: %w", err)
 		}
 	}
 	for _, m := range c.members {
@@ -220,7 +229,7 @@ func (c *cluster) awaitReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, readyWithin)
 	defer cancel()
 	for _, m := range c.members {
-		cl, err := httpclient.New([]string{m.url()}, "")
+		cl, err := httpclient.New([]string{m.url()}, c.token)
 		if err != nil {
 			return err
 		}
@@ -261,14 +270,14 @@ func (c *cluster) run(ctx context.Context) error {
 	var nodes []*httpclient.Client
 	var urls []string
 	for _, m := range c.members {
-		cl, err := httpclient.New([]string{m.url()}, "")
+		cl, err := httpclient.New([]string{m.url()}, c.token)
 		if err != nil {
 			cancel()
 			return err
 		}
 		nodes, urls = append(nodes, cl), append(urls, m.url())
 	}
-	typed, err := api.New(api.Config{Addrs: urls, RetryFor: -1})
+	typed, err := api.New(api.Config{Addrs: urls, Token: c.token, RetryFor: -1})
 	if err != nil {
 		cancel()
 		return err

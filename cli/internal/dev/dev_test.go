@@ -20,6 +20,7 @@ import (
 	"github.com/supnode/supnode/internal/api/httpclient"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
 	"go.uber.org/goleak"
 )
@@ -127,6 +128,31 @@ func family(pid int) []int {
 func alive(pid int) bool {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	return err == nil && !strings.Contains(string(b), ") Z ")
+}
+
+func TestTokenAndCertificatesReplaceTheUsersOfPeers(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
+	t.Parallel()
+	o := dev.Options{Nodes: 1, BasePort: machine.Base(1), Dir: t.TempDir()}.WithoutPeerUsers()
+	for range 2 { // the second run finds the files
+		s := begin(t, o)
+		token, err := os.ReadFile(s.await(`SUPNODE_TOKEN=\$\(cat (\S+)\)`)[1])
+		expect.NoError(t, err)
+		s.await("Authorization: Bearer")
+		for secret, admitted := range map[string]bool{"": false, strings.TrimSpace(string(token)): true} {
+			cl, err := httpclient.New([]string{s.await(`Dashboard: (\S+)`)[1]}, secret)
+			expect.NoError(t, err)
+			err = cl.Get(t.Context(), new(sup.Info), nil, "v1", "supervisors", "demo")
+			cl.Close()
+			if (err == nil) != admitted {
+				t.Errorf("a request with the token %q: %v", secret, err)
+			}
+		}
+		if cfg, err := config.Load(filepath.Join(o.Dir, "n1.yaml")); err != nil || cfg.Node.RPC.TLS == nil {
+			t.Errorf("the node port has no TLS: %v", err)
+		}
+		expect.NoError(t, s.end())
+	}
 }
 
 func TestLostNodeIsRestartedAndCleanedUp(t *testing.T) {

@@ -72,7 +72,13 @@ func (c *cluster) config(m member) string {
 	if own := c.found(m, m); own != m.port {
 		fmt.Fprintf(&b, "  advertise: %s   # a proxy that supnode dev --chaos uses to partition the node\n", own)
 	}
+	if c.needsToken {
+		fmt.Fprintf(&b, "  tls: {ca: ca.pem, cert: %[1]s.pem, key: %[1]s-key.pem}\n", m.name)
+	}
 	fmt.Fprintf(&b, "admin:\n  listen: %s\n", m.admin)
+	if c.needsToken {
+		fmt.Fprintf(&b, "  tokens_file: %s\n", tokensFile)
+	}
 	if runsCommands {
 		fmt.Fprintf(&b, "exec:\n  enabled: true           # run commands as the user who started this\n  allow: [\"/**\"]\n")
 		if bundle.CheckExec(filepath.Dir(m.config)) == nil {

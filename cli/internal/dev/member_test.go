@@ -3,10 +3,12 @@ package dev
 import (
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/supnode/supnode/cli/internal/config"
+	"github.com/supnode/supnode/internal/host/localpeer"
 )
 
 func TestEditedConfigIsNeverOverwritten(t *testing.T) {
@@ -48,5 +50,16 @@ func TestConfigHasTagsAndContainers(t *testing.T) {
 	cfg, err := config.Load(c.members[0].config)
 	if err != nil || cfg.Node.Tags["zone"] != "010" || len(cfg.Node.Exec.Containers.Images) == 0 {
 		t.Errorf("loaded %+v, %v", cfg, err)
+	}
+}
+
+func TestNodesAdmitTheUserOfSudo(t *testing.T) {
+	t.Setenv("SUDO_UID", "4242")
+	for _, entry := range new(cluster).nodeEnv() {
+		name, value, _ := strings.Cut(entry, "=")
+		t.Setenv(name, value)
+	}
+	if got := localpeer.Guests(); !slices.Equal(got, []uint32{4242}) {
+		t.Errorf("a node's guests are %v, want [4242]", got)
 	}
 }

@@ -34,6 +34,7 @@ func (c *cluster) welcome(ctx context.Context, cl *api.Client, urls []string) er
 	}
 	fmt.Fprintf(c.Out, "Dashboard: %s\n\n", c.members[0].url())
 	fmt.Fprintf(c.Out, "%s; config files, data and logs are in %s (%s).\n\n", what, c.Dir, retention)
+	c.explainToken()
 	t := tabwriter.NewWriter(c.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(t, "  NODE\tPID\tROLE\tCHILDREN\tADMIN\n")
 	leader, follower := c.members[0].name, ""
@@ -51,7 +52,7 @@ func (c *cluster) welcome(ctx context.Context, cl *api.Client, urls []string) er
 	}
 	if c.Deploy != nil {
 		fmt.Fprintln(c.Out)
-		if err := c.Deploy(ctx, urls, c.addrFlag()); err != nil {
+		if err := c.Deploy(ctx, urls, c.token, c.addrFlag()); err != nil {
 			return err
 		}
 		if !c.runsDemo() {
@@ -85,7 +86,11 @@ func (c *cluster) welcome(ctx context.Context, cl *api.Client, urls []string) er
 	}
 	addr := c.addrFlag()
 	fmt.Fprintf(c.Out, "  %s ps %s%s\n", c.Command, demoName, addr)
-	fmt.Fprintf(c.Out, "  curl -s %s/v1/supervisors/%s\n", c.members[0].url(), demoName)
+	curl := "curl -s"
+	if c.token != "" {
+		curl += ` -H "Authorization: Bearer $SUPNODE_TOKEN"`
+	}
+	fmt.Fprintf(c.Out, "  %s %s/v1/supervisors/%s\n", curl, c.members[0].url(), demoName)
 	fmt.Fprintf(c.Out, "\nNodes that exit are restarted after %s. Ctrl-C stops everything.\n\n", restartAfter)
 	return nil
 }

@@ -58,8 +58,8 @@ func (c *command) dev() *cobra.Command {
 			}
 			if len(args) > 0 {
 				o.Containers = files.HasImages()
-				o.Deploy = func(ctx context.Context, addrs []string, addrFlag string) error {
-					return c.deploy(ctx, files, addrs, o.Command, addrFlag)
+				o.Deploy = func(ctx context.Context, addrs []string, token, addrFlag string) error {
+					return c.deploy(ctx, files, addrs, token, o.Command, addrFlag)
 				}
 			}
 			conn, err := c.Connection()
@@ -115,8 +115,9 @@ func parseDevTags(flags []string, nodes int) (map[string]map[string]string, erro
 
 // deploy applies manifests to a development cluster. Only an invalid manifest is an error. After any
 // other failure the cluster keeps running, because its logs have the cause.
-func (c *command) deploy(ctx context.Context, files deploycmd.DevFiles, addrs []string, program, addrFlag string) error {
+func (c *command) deploy(ctx context.Context, files deploycmd.DevFiles, addrs []string, token, program, addrFlag string) error {
 	local := session.Local(c.IO, addrs)
+	local.UseToken(token)
 	if _, err := local.Client(); err != nil {
 		return err
 	}

@@ -71,6 +71,9 @@ func Local(std IO, addrs []string) *Session {
 	return &Session{IO: std, context: contexts.Local, addrs: addrs}
 }
 
+// UseToken has the effect of --token. It must precede the first request.
+func (s *Session) UseToken(token string) { s.token = token }
+
 // ForContext returns a session for a saved context, which ignores the environment.
 func ForContext(std IO, name string, timeout time.Duration) *Session {
 	return &Session{IO: std, context: name, Timeout: timeout}

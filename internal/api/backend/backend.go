@@ -58,6 +58,7 @@ type Node interface {
 	Guard(judge Judge)
 	Authority() auth.Authority
 	Permit(ctx context.Context) error
+	LeaderHasTokens() bool
 
 	// Logs and tunnels of commands.
 	Logs(ctx context.Context, q LogQuery) (LogReader, error)

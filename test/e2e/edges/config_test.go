@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/supnode/supnode/internal/host/localpeer"
 )
 
 // goodConfig has every field of the file that needs no other file.
@@ -131,10 +133,9 @@ func TestValidConfigIsAccepted(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "n1.yaml")
 	put(t, file, goodConfig)
 	status, out, output := supnode(t, "config", "check", file)
-	if status != 0 || strings.Count(output, "\n") != 1 { // with one warning
+	if status != 0 || output != "" && localpeer.Supported() {
 		t.Errorf("status %d: %s", status, output)
 	}
-	wantOutput(t, output, "warning: admin.listen 127.0.0.1:29201 has no tokens")
 	wantOutput(t, out, file+" is valid: node n1, server 1 of 3")
 }
 
