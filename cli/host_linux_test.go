@@ -17,6 +17,7 @@ import (
 
 	"github.com/supnode/supnode/cli"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/machine"
 )
 
@@ -183,7 +184,9 @@ func TestReverseProxy(t *testing.T) {
 	if _, err := exec.LookPath("nginx"); err != nil {
 		t.Skip("nginx is not installed")
 	}
-	_, until := h.start(h.config(1, 1, ""))
+	file := h.config(1, 1, "")
+	h.must(cluster.Configure(file, "admin: {insecure: true}")) // in place of tokens
+	_, until := h.start(file)
 	until("READY=1")
 	h.must(h.run("0", "tls init proxy=127.0.0.1 --dir "+h.dir))
 	page, err := os.ReadFile("../docs/start/install.md")

@@ -33,6 +33,7 @@ func (r consoleRig) through(intercept func(http.ResponseWriter, *http.Request) (
 	proxy := httputil.NewSingleHostReverseProxy(target)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 		if !intercept(w, q) {
+			q.Header["X-Forwarded-For"] = nil // the node has no tokens
 			proxy.ServeHTTP(w, q)
 		}
 	}))

@@ -28,6 +28,7 @@ func proxied(t *testing.T, target string, intercept func(http.ResponseWriter, *h
 	proxy.ErrorHandler = func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) }
 	s := httptest.NewServer(http.StripPrefix("/ops/supnode", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if intercept == nil || !intercept(w, r) {
+			r.Header["X-Forwarded-For"] = nil // a node without tokens would refuse it
 			proxy.ServeHTTP(w, r)
 		}
 	})))
