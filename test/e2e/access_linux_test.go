@@ -80,7 +80,8 @@ children:
 	s.Run("supnode sup export shop | supnode apply --dry-run -", "none")
 	s.Run("supnode scale shop/web 2")
 	s.Await("supnode logs shop/web.2", "<${A} ${PW}>")
-	s.Run("supnode rollback shop --dry-run; supnode rollback shop")
+	s.Run("sed s/1000/999/ shop.yaml | supnode apply --watch 0 -")
+	s.Run("supnode rollback shop --dry-run && supnode rollback shop")
 	s.Run("supnode run --from shop/web -- /usr/bin/printenv A", "${A}")
 
 	const start = `curl -s --noproxy '*' -H 'Content-Type: application/json' "$SUPNODE_ADDR/v1/supervisors/shop%2Fjobs/children" -d `
