@@ -3,6 +3,7 @@ package admin
 import (
 	"bytes"
 	"context"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -68,5 +69,19 @@ func TestAuditLineNamesCallerActionAndObject(t *testing.T) {
 		if strings.Count(got, "audit") != min(len(c.want), 1) || slices.ContainsFunc(c.want, lacks) || !lacks("a-secret") {
 			t.Errorf("%s logged %q, want %q", c.request, got, c.want)
 		}
+	}
+}
+
+func TestSlogGetsTheAuditLog(t *testing.T) {
+	t.Parallel()
+	var log bytes.Buffer
+	_, g, err := newAPI(newTestAPI(t).memory, Options{Tokens: []Token{NewToken("alice", Admin, "a-secret")}, Slog: slog.New(slog.NewTextHandler(&log, nil))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := httptest.NewRequest("GET", "/v1/snapshot", nil)
+	r.Header.Set("Authorization", "Bearer a-secret")
+	if g.ServeHTTP(httptest.NewRecorder(), r); !strings.Contains(log.String(), "by=alice") {
+		t.Errorf("the log is %q, want a line about alice", &log)
 	}
 }

@@ -114,7 +114,7 @@ func TestGuideRaisesTheLeaseOfALocalNode(t *testing.T) {
 	t.Parallel()
 	virtualtime.Test(t, func(t *testing.T) {
 		n := startFunction(t, nil, func(ctx context.Context, _ struct{}) error { <-ctx.Done(); return nil })
-		if _, err := n.do(t.Context(), fsm.Command{Set: &fsm.Set{LeaseTTL: int64(10 * time.Second)}}, ""); err != nil {
+		if err := n.SetLeaseTTL(t.Context(), 10*time.Second); err != nil {
 			t.Fatal(err)
 		}
 		n.server().replica.FSM.View(func(s *fsm.State) {

@@ -92,7 +92,7 @@ func TestContainerHasTheFeaturesOfACommand(t *testing.T) {
 
 	s.RunOn("builder", "podman save -q -o web.tar v1")
 	s.Contains(h.Run(`supnode run job --wait --image ./web.tar -w /www -- sh -c 'cat index.html; exit 3' || echo " status $?"`), "v1", "status 3")
-	h.Refuses("supnode run lost --wait --image ./web.tar -w /nowhere -- true", "/nowhere")
+	s.Contains(h.Run("supnode run created --wait --image ./web.tar -w /nowhere -- pwd"), "/nowhere")
 	h.Run(`supnode run stubborn --image ./web.tar --user 1000 --stop-signal SIGTERM --shutdown-timeout 100ms --port 8001 --container-port 80 --ready-tcp localhost:80 --ready-timeout 30s`)
 	h.Run("supnode children stop stubborn main")
 	s.Contains(h.Run("supnode children show stubborn main"), "did not stop within")
