@@ -68,3 +68,22 @@ func TestCompactExportReturnsWhatWasWritten(t *testing.T) {
 		t.Errorf("got  %swant %s", got, manifest)
 	}
 }
+
+// An export must mean the same when it is applied, so it keeps the values that only earlier releases had as defaults.
+func TestCompactExportOmitsOnlyTheDefaultsOfCommands(t *testing.T) {
+	t.Parallel()
+	f, _ := startReal(t, 1)
+	f.untilReady()
+	const web = `{"id":"web","count":2,"command":"/bin/sleep","args":["99"]`
+	const job = `{"id":"job","command":"/bin/true","restart":"transient",`
+	for _, manifest := range []string{
+		`{"name":"s","children":[` + job + `"ready":{"exit":true}}]}`,
+		`{"name":"s","selector":"local_first","restart_intensity":{"max_restarts":3,"within":"5s","exceeded":"stop"},"children":[` +
+			web + `,"shutdown_timeout":"5s"},` + job + `"init_timeout":"30s","ready":{"exit":true}}]}`,
+	} {
+		f.must(http.StatusOK, http.MethodPut, "/v1/supervisors/s", manifest)
+		if got := f.ask(http.MethodGet, "/v1/supervisors/s/manifest?compact=true", "").Body.String(); got != manifest+"\n" {
+			t.Errorf("got  %swant %s", got, manifest)
+		}
+	}
+}

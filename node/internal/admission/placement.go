@@ -75,7 +75,8 @@ func (r *candidate) nodeOfWriter(ctx context.Context, d declaration, all []decla
 		return "", refuseWriter(d, current, "its copies can run on several nodes")
 	case hasWritten && (was.selector.Pinned() || was.spec.HasNamedVolume()) && current != "" && records:
 		return current, nil
-	case hasWritten || !records: // it may rely on moving, as with NFS
+	case hasWritten, // it may rely on moving, as with NFS
+		!records && d.spec.Restart != sup.Temporary: // the cluster could not store its node
 		return "", refuseWriter(d, current, "it can move to another node")
 	}
 	if node := r.nodeWithData(d, all); node != "" {

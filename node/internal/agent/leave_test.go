@@ -284,3 +284,26 @@ func TestP3_LeaderStopDuringInPlaceStopIsHandover(t *testing.T) {
 	r.frame(lease.ToAgent{Farewell: &lease.Farewell{Done: true}})
 	r.wantLeft()
 }
+
+func TestStopTimeCoversEveryChildInTurn(t *testing.T) {
+	const limit = 900 * sec
+	for _, c := range []struct {
+		timeouts [2]int64
+		want     int64
+	}{
+		{[2]int64{5 * sec, 0}, 0},
+		{[2]int64{80 * sec, 30 * sec}, 190 * sec},
+		{[2]int64{600 * sec, 30 * sec}, limit},
+		{[2]int64{-1, 30 * sec}, limit},
+	} {
+		r := leased(t, 1)
+		r.run("a", 10)
+		r.run("b", 11)
+		for i, k := range r.m.sortedKeys() {
+			r.m.children[k].shutdownTimeout = c.timeouts[i]
+		}
+		if got := r.m.stopTime(limit); got != c.want {
+			t.Errorf("stopTime with the timeouts %v = %d, want %d", c.timeouts, got, c.want)
+		}
+	}
+}

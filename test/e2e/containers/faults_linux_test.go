@@ -30,6 +30,7 @@ children:
     port: 8000
     %s
     volumes: ["%s:/trace"]
+    shared_paths: ["%[2]s"]
     ready: {http: "http://127.0.0.1:${PORT}/", timeout: 30s}
     init_timeout: 2m
     shutdown_timeout: 1m

@@ -5,7 +5,6 @@ package containers
 import (
 	"fmt"
 	"os"
-	"strings"
 	"testing"
 	"time"
 
@@ -74,12 +73,10 @@ func TestChildThatWaitsForAPullShowsWhy(t *testing.T) {
 	if s == nil {
 		return
 	}
-	s.Push("v1", "shop/web:1", "--change 'VOLUME /cache'")
+	s.Push("v1", "shop/web:1", "")
 	h := s.startHosts(1)
 	s.Write("shop.yaml", fmt.Sprintf(`{name: shop, children: [{id: web, count: 2, image: "%s/shop/web:1", pull_secret: login, shutdown_timeout: 0s}]}`, s.PrivateRegistry))
-	if out := h.Run("printf " + login + " | supnode secrets put login; supnode apply --watch 0 shop.yaml"); strings.Count(out, "(VOLUME)") != 1 {
-		t.Error("want one warning for the replica set")
-	}
+	h.Run("printf " + login + " | supnode secrets put login; supnode apply --watch 0 shop.yaml")
 	h.Run("supnode stop shop/web")
 	s.Stall.Store(true)
 	// Podman fails if the node removes one of the stopped containers at the same moment.

@@ -3,10 +3,9 @@
 package containers
 
 import (
+	"strings"
 	"os"
 	"testing"
-
-	"github.com/supnode/supnode/test/harness"
 )
 
 const optionsManifest = `name: shop
@@ -18,7 +17,7 @@ children:
     no_new_privileges: true
     hostname: db.test
     shm_size: 2MiB
-    tmpfs: ["/scratch:size=1m"]
+    tmpfs: ["/scratch:size=1m", /cache]
     files: {seed/1.sql: {content: seeded}}
     volumes: ["${FILES_DIR}/seed:/seed", "VOLUMES:/db"]
     ready: {healthcheck: true}
@@ -44,11 +43,10 @@ func TestContainerOptions(t *testing.T) {
 	s.BuildWithHealthcheck("base", "db", `test "$SUPNODE_PROBE" = ready && cp /db/data/rows /db/probed`)
 	s.RunOn("builder", "podman save -q -o db.tar db db:second-tag")
 	h := s.startHosts(1)
+	s.Write("uncovered.yaml", s.Expand(strings.Replace(optionsManifest, ", /cache", "", 1)))
+	h.Refuses("supnode apply uncovered.yaml", "keeps data in /cache (VOLUME)")
 	s.Write("shop.yaml", s.Expand(optionsManifest))
-	out := h.Run("supnode apply --watch 0 shop.yaml")
-	if s.Contains(out, `shop/db: its image keeps data in "/cache"`); harness.Lacks(out, "/db/data") == nil {
-		t.Error("the apply warned about a volume below a mount")
-	}
+	h.Run("supnode apply --watch 0 shop.yaml")
 	h.Await("supnode logs shop/db", "pid=1 host=db.test seeded private stdin", "size=2048k", "size=1024k", "/file: Read-only", "NoNewPrivs: 1")
 	for _, name := range []string{"volumes/data/rows", "volumes/probed"} {
 		if text, err := os.ReadFile(s.Path(name)); string(text) != "row\n" {

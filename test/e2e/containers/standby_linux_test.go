@@ -57,7 +57,8 @@ func TestStandbyTakesOverFromLostPrimary(t *testing.T) {
 	adapt := strings.NewReplacer("n1", "n3", "n3", "n1", "postgres:17", registry+"/shop/postgres:17",
 		"volumes: [", `volumes: ["/usr:/usr:ro", `, "supnode apply", "supnode apply --watch 0").Replace
 	block := func(first string) string { return adapt(s.guideBlock("standby", first)) }
-	web := adapt(`  - {id: web, image: "postgres:17", selector: {node: n3}, network: private, args: [sleep, "1000"], secrets: {PGPASSWORD: shop-db}, volumes: []}` + "\n")
+	web := adapt(`  - {id: web, image: "postgres:17", selector: {node: n3}, network: private, args: [sleep, "1000"], secrets: {PGPASSWORD: shop-db}, volumes: [],
+      tmpfs: [/var/lib/postgresql/data]}` + "\n")
 	sql := func(host, statement string) string {
 		return fmt.Sprintf("supnode exec shop/web -- psql -h %s -Atc %q", host, statement)
 	}

@@ -82,11 +82,13 @@ children:
     image: REGISTRY/shop/db:1
     user: "0"
     volumes: ["a:/run/db", "b:/data"]
-    shutdown_timeout: 0s
-    args: [sh, -ec, 'echo >> /var/run/db/rows; echo >> /srv/data/rows; echo rows $(cat /var/run/db/rows /srv/data/rows | wc -l); exec sleep 1000']
+    restart: transient
+    ready: {exit: true} # only a job may leave a VOLUME uncovered
+    args: [sh, -ec, 'echo >> /var/run/db/rows; echo >> /srv/data/rows; echo rows $(cat /var/run/db/rows /srv/data/rows | wc -l)']
   - id: app
     image: REGISTRY/shop/db:1
     volumes: ["c:/absent", "d:/empty"]
+    tmpfs: [/run/db, /srv]
     shutdown_timeout: 0s
     args: [sh, -ec, 'touch /absent/x /empty/x; echo owners $(stat -c %u:%g /absent /empty); exec sleep 1000']
 `))

@@ -198,5 +198,8 @@ func TestRestoreOfAllNamesEachVolumeThatItSkips(t *testing.T) {
 		if err != nil || !strings.Contains(got, "shop/media is left out: it has no backup") || !strings.Contains(got, "are left out: shop/dump") {
 			t.Errorf("got %s, %v", got, err)
 		}
+		if want := []string{"shop/media"}; !slices.Equal(p.Missing, want) {
+			t.Errorf("Missing = %q, want %q", p.Missing, want)
+		}
 	}
 }
