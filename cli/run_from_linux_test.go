@@ -123,7 +123,11 @@ func TestAppWithASecretURLHasAConsoleAndIsRemoved(t *testing.T) {
 	}
 	out, _ := r.expect(1, nil, "run --from shop", "sh", "-c", "echo $P $URL; exit 1")
 	r.contains(out, "p@ss/word pg://u:p%40ss%2Fword@db\n")
-	out, _ = r.expect(0, nil, "ps shop --status ended -o json")
+	if out, _ = r.expect(0, nil, "ps shop --status ended -o json"); strings.Contains(out, "pg://") {
+		t.Errorf("the cluster has stored the output of run --from: %s", out)
+	}
+	r.expect(1, nil, "run job --wait --secrets P=db --env URL=pg://u:${P}@db", "sh", "-c", "echo $P $URL; exit 1")
+	out, _ = r.expect(0, nil, "ps job --status ended -o json")
 	r.contains(out, "[redacted] pg://u:[redacted]@db")
 
 	r.expect(2, strings.NewReader(""), "run --from shop -it", "sh")

@@ -153,7 +153,7 @@ func (sv *supervisor) prospectsOfInitial(children []sup.ChildSpec, limit int) []
 	for i := 0; i < len(children) && len(prospects) < limit; i++ {
 		spec := &children[i]
 		// Before the start, the state may have a stopped supervisor of this name with another selector.
-		if !sv.record.starting() && spec.Selector == nil && spec.Supervisor == nil {
+		if !sv.record.starting() && spec.OwnSelector() == nil && spec.Supervisor == nil {
 			spec = new(*spec)
 			spec.Selector = &selector
 		}

@@ -74,3 +74,12 @@ func TestProspectsOfReplacedActor(t *testing.T) {
 		t.Errorf("the entry of the exit did not place the new spec: %+v", a)
 	}
 }
+
+func TestFirstPlacementsOfReplicasAreSpreadByDefault(t *testing.T) {
+	web := sup.ChildSpec{ID: "web", Count: new(2), Behavior: sup.ExecBehavior, Args: sup.Args(sup.ExecArgs{Command: "/web"})}
+	shop, _ := sup.Spec{Name: "shop", Children: []sup.ChildSpec{web}}.Prepared()
+	prospects := New().Prospects(Command{StartSupervisor: &StartSupervisor{Spec: shop}})
+	if len(prospects) != 2 || prospects[1].Selector.Kind != sup.SelectSpread {
+		t.Errorf("Prospects = %+v, want two with the selector spread", prospects)
+	}
+}

@@ -14,7 +14,7 @@ needs() { command -v "$1" > /dev/null || { echo "$1 is not installed"; exit 77; 
 start_node() {
   mkdir -p "volumes$1"
   cat > "n$1.yaml" << END
-node: {name: n$1, data_dir: n$1, tags: {disk: ssd}, capacity: {memory: 4GiB}}
+node: {name: n$1, data_dir: n$1, tags: {disk: ssd}, capacity: {memory: 4GiB}${NODE_KEYS:+, $NODE_KEYS}}
 cluster: {lease_ttl: 20s, servers: [{name: n1, addr: 127.0.0.1:7101}]}
 rpc: {listen: 127.0.0.1:710$1}
 admin: {listen: 127.0.0.1:810$1, socket: n$1.sock}

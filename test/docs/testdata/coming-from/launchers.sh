@@ -1,6 +1,6 @@
 # Two nodes shut down together, and have 30 s. Each worker runs behind a shell.
 for i in 1 2; do
-  start_node $i
+  NODE_KEYS='shutdown_timeout: 30s' start_node $i
   nodes+=($!)
 done
 script_at work 'trap "$2" TERM; touch $1.up; while :; do sleep 0.1; done'
