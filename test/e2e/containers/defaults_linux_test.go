@@ -9,13 +9,10 @@ import (
 
 // pushApp pushes an image whose VOLUME is a link, and which has a health check relative to its WORKDIR.
 func (s *sandbox) pushApp() {
-	s.Build("base", "")
-	s.Write("app/Containerfile", `FROM localhost/base
-RUN mkdir -p /srv/data /app/bin && ln -s srv/data /data && printf '#!/bin/sh\n' > /app/bin/check && chmod +x /app/bin/check
-WORKDIR /app
-VOLUME /data
-`)
-	s.RunOn("builder", s.Expand("podman build -q --pull=never --network=none -t app app && podman push -q app REGISTRY/shop/app:1"))
+	s.Write("root/srv/data/seed", "")
+	s.Write("root/app/bin/check", "#!/bin/sh\nexit 0\n")
+	s.RunOn("builder", "cd root; ln -s srv/data data; chmod +x app/bin/check")
+	s.Push("app", "shop/app:1", "--change 'WORKDIR /app' --change 'VOLUME /data'")
 }
 
 func TestImageVolumeIsCoveredThroughALink(t *testing.T) {
