@@ -3,8 +3,8 @@
 package containers
 
 import (
-	"strings"
 	"os"
+	"strings"
 	"testing"
 )
 
