@@ -16,7 +16,10 @@ var _ = addFeature(combinedFeature{
 	},
 	childOptions: []func(*scenario, *sup.ChildSpec){
 		func(_ *scenario, c *sup.ChildSpec) { c.PerNode = !c.PerNode },
-		func(_ *scenario, c *sup.ChildSpec) { c.PerNode, c.Count, c.Selector, c.Names = true, nil, nil, nil },
+		func(_ *scenario, c *sup.ChildSpec) {
+			c.PerNode, c.Count, c.Selector, c.Names = true, nil, nil, nil
+			c.Imply(func(i *sup.Implied) { i.Node, i.Spread = "", false }) // as with Selector, a member has neither
+		},
 	},
 	invariant: func(g *scenario, _ Entry) func(Applied) {
 		return func(Applied) {
