@@ -26,6 +26,7 @@ var exemptGates = map[string]string{
 	"prospectsOfExit:UnfitNodes":          notInApply,
 	"Recover:RecordedServers":             notInApply,
 	"ScaleBase:PartialApplies":            notInApply,
+	"salvageTree:LastingState":            notInApply,
 	"cancelRemedy:CancelledJobs":          notInApply,
 
 	"beginRun:RunRecords":          notInOlderLogs, // Entry.Agreed
@@ -44,13 +45,17 @@ var exemptGates = map[string]string{
 	"terminateSub:RetainedKeys":    notInOlderLogs, // StopSupervisor.KeepData
 
 	"ageRestartWindows:AgedWindows":      notInOlderLogs, // Entry.Paused
+	"migrate:LastingState":               notInOlderLogs, // an Upgrade to version 12
 	"reportsUndecodable:UndecodableArgs": notInOlderLogs, // Report.Undecodable
 
 	"checkNestedStrategies:SavedState": "no nested key returns before that version, so it finds none",
+	"migrate:LastingState:2":           "retainCheckpoints and isLasting have the same gate",
+	"retainOmitted:LastingState":       "retainCheckpoints has the same gate",
 	"migrate:VolumeDefaults:3":         "isStateful has the same gate",
 	"recordAttemptExit:RunRecords":     "countAttempt has the same gate, so there is no attempt to edit",
 	"StartLimits:PatientStarts":        "Apply calls it only behind the later gate ProtectedStarts",
 	"subtreesToRoll:Rollouts":          "Apply uses the result only behind the same gate",
 
-	"var:MeasuredFields": "it runs at initialization; TestRetainedSizeCountsEveryField fails without it",
+	"countSupervisors:LastingState": "it takes 100,000 supervisors; TestStoppedTreesCountAsSupervisorsUntilTheirKeysAreDeleted fails without it",
+	"var:MeasuredFields":            "it runs at initialization; TestRetainedSizeCountsEveryField fails without it",
 }

@@ -77,7 +77,7 @@ func TestShownHasEveryField(t *testing.T) {
 
 	var s Spec
 	fill.All(&s, "1")
-	c.Explicit, c.ExplicitRouted = 0, explicitKnown // as WithDefaults sets them for its route
+	c.Explicit, c.ExplicitRouted = 0, explicitKnown   // as WithDefaults sets them for its route
 	s.ChildTemplate, s.Intensity.Explicit = &c, false // WithDefaults clears it
 	check(s, s.Shown(), "Children", "EmptySets")
 }
