@@ -17,7 +17,7 @@ import (
 // the form NAME:=VALUE is a variable.
 func workerOf(line string) sup.ChildSpec {
 	words := strings.Fields(line)
-	a := sup.ExecArgs{Image: sup.Image(words[1])}
+	a := sup.ExecArgs{Image: sup.Image(words[1]), Network: sup.NetworkPrivate}
 	if words[1][0] == '/' {
 		a = sup.ExecArgs{Command: words[1]}
 	}

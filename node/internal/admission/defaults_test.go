@@ -83,7 +83,7 @@ func TestImageVolumeMustBeCovered(t *testing.T) {
 	w.wantRefusal("a template", pool(workerOf("db postgres -")), "run one copy")
 	w.wantRefusal("replicas of a service", w.manifestOf(`"compose": true, "children": [{"id": "db", "image": "postgres", "count": 2}]`))
 
-	const deployed = `"image": "postgres@` + sup.DigestPrefix + `0000000000000000000000000000000000000000000000000000000000000000"`
+	const deployed = `"network": "private", "image": "postgres@` + sup.DigestPrefix + `0000000000000000000000000000000000000000000000000000000000000000"`
 	w.deployAsBefore(w.childOf(deployed))
 	w.wantRefusal("an unchanged child", w.childOf(deployed))
 	w.wantRefusal("a restart", fsm.Command{RestartChild: &fsm.RestartChild{Key: w.child("db").Key}})
@@ -93,7 +93,7 @@ func TestImageVolumeMustBeCovered(t *testing.T) {
 }
 
 func TestWriterStaysWithItsHostPath(t *testing.T) {
-	const writer = `"image": "app", "volumes": ["/srv/db:/db"]`
+	const writer = `"image": "app", "network": "private", "volumes": ["/srv/db:/db"]`
 	for fields, want := range map[string][]string{
 		writer + `, "count": 2`:                                                            {"`selector: {node: NODE}`", "`shared_paths: [/srv/db]`"},
 		writer + `, "count": 2, "selector": {"node": "n1"}`:                                nil,
