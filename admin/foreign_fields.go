@@ -38,7 +38,7 @@ var translations = map[string][]translation{
 			note:  "it has no equivalent; a manifest has name and children at its top level",
 		},
 		{names: "volumes", note: `there are no named volumes; give a child with an image volumes: ["/srv/data:/data"]`},
-		{names: "networks", note: "give each container network: private; it then reaches its siblings by name"},
+		{names: "networks", note: "each container has a private network, and reaches its siblings by name"},
 		{names: "secrets", note: "store a secret with `supnode secrets put NAME`, and give it to a child with secrets: {VARIABLE: NAME}"},
 		{names: "configs", note: "give a child its files with files: {app.conf: {from: ./app.conf}}"},
 		{names: "include extends", note: "use YAML anchors under a key that begins with x-, or pass several files to apply"},
@@ -111,11 +111,11 @@ var translations = map[string][]translation{
 		},
 		{
 			names: "networks network_mode",
-			note:  "a container uses the host's network, unless it has network: private and so reaches its siblings by name",
+			note:  "a container has a private network and reaches its siblings by name, unless it has network: host",
 		},
 		{
 			names: "dns extra_hosts",
-			note:  "it has no equivalent; a container with network: private reaches its siblings by their IDs and aliases",
+			note:  "it has no equivalent; a container reaches its siblings by their IDs and aliases",
 		},
 		{
 			names: "logging logs stdout_logfile stderr_logfile out_file error_file",

@@ -132,7 +132,7 @@ func (a *api) rollback(ctx context.Context, in *rollback) (*struct{ Body changeL
 		if err != nil {
 			return nil, err
 		}
-		list, err := a.dryRun(ctx, backend.Query{Manifest: target, AllowDataLoss: in.AllowDataLoss}, in.ETag(),
+		list, err := a.dryRun(ctx, backend.Query{Manifest: target, Stored: true, AllowDataLoss: in.AllowDataLoss}, in.ETag(),
 			append(warnings, warning.List(warning.Setting, target.WarningsAt(time.Now())...)...))
 		if err == nil {
 			list.Body.refuseMissingBundle()
@@ -143,6 +143,7 @@ func (a *api) rollback(ctx context.Context, in *rollback) (*struct{ Body changeL
 		return nil, err
 	}
 	if target != nil {
+		target = new(new(backend.Answer).AsRequest(*target)) // an earlier leader refuses it, and so gives no warnings
 		warnings = append(warnings, a.volumeWarnings(ctx, target)...)
 	}
 	// Apply decides even if the revision could not be read, because a retry must get its recorded outcome.
@@ -173,7 +174,6 @@ func (a *api) rollbackTarget(ctx context.Context, n sup.Name, revision uint64) (
 	if err != nil {
 		return nil, nil, err
 	}
-	target.Manifest = new(target.AsRequest(*target.Manifest))
 	current, err := a.node.Read(ctx, backend.Query{Kind: backend.QueryManifest, Supervisor: n, Revision: new(uint64)})
 	if err != nil { // it is stopping, or its children were not retained
 		return target.Manifest, nil, nil

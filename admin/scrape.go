@@ -16,6 +16,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/supnode/supnode/admin/internal/param"
 	"github.com/supnode/supnode/internal/api/backend"
+	framing "github.com/supnode/supnode/internal/stream/tunnel"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -56,8 +57,6 @@ func isScrapable(c *sup.ChildInfo) bool {
 }
 
 func (a *api) scrape(ctx context.Context, in *scrapeChild) (*scraped, error) {
-	ctx, cancel := context.WithTimeout(ctx, scrapeTimeout)
-	defer cancel()
 	ans, err := a.node.Read(ctx, backend.Query{Kind: backend.QueryChild, Supervisor: in.Supervisor, Child: in.Child})
 	if err != nil {
 		return nil, err
@@ -70,11 +69,15 @@ func (a *api) scrape(ctx context.Context, in *scrapeChild) (*scraped, error) {
 	if err != nil || !isScrapable(ans.Child) {
 		return nil, failed("it must be a private container with container_port, or with a port in the label " + metricsPortLabel)
 	}
-	tunnel, err := a.node.Connect(ctx, key, "", int(port))
+	// The node connects on its own authority, because a viewer must not be able to open a tunnel.
+	own, cancel := context.WithTimeout(context.Background(), scrapeTimeout)
+	defer cancel()
+	defer context.AfterFunc(ctx, cancel)()
+	opened, err := a.node.Connect(own, key, "", int(port))
 	if err != nil {
 		return nil, err
 	}
-	body, err := getThrough(ctx, tunnel, cmp.Or(labels[metricsPathLabel], "/metrics"))
+	body, err := getThrough(own, opened, cmp.Or(labels[metricsPathLabel], "/metrics"))
 	if err != nil {
 		return nil, failed(err)
 	}
@@ -82,11 +85,14 @@ func (a *api) scrape(ctx context.Context, in *scrapeChild) (*scraped, error) {
 }
 
 // getThrough returns a page of metrics from the other end of a tunnel, which it closes.
-func getThrough(ctx context.Context, tunnel backend.Tunnel, path string) ([]byte, error) {
+func getThrough(ctx context.Context, opened backend.Tunnel, path string) ([]byte, error) {
 	near, far := net.Pipe()
+	carrier, served := net.Pipe()
 	var serving sync.WaitGroup
-	serving.Go(func() { tunnel.Serve(ctx, far) })
+	serving.Go(func() { opened.Serve(ctx, served) })
+	serving.Go(func() { _ = framing.Carry(far, carrier) }) // a failure also fails the request
 	defer serving.Wait()
+	defer carrier.Close()
 	defer near.Close()
 	transport := &http.Transport{
 		DisableKeepAlives: true, DialContext: func(context.Context, string, string) (net.Conn, error) { return near, nil },

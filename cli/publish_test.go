@@ -226,7 +226,7 @@ func TestUnusablePortsAreRefusedOrReported(t *testing.T) {
 		other(4, s.base+6): "address already in use",
 		other(4, fmt.Sprintf(`"127.0.0.3:%d"`, s.base+7)):            "publish.allow",
 		other(4, fmt.Sprintf("{listen: %d, nodes: [n9]}", s.base+7)): `node "n9", which is not in the cluster`,
-		other(4, "{port: 1}"): "an object with listen",
+		other(4, "{port: 1}"): "publish.listen: this field is required",
 	} {
 		for _, args := range [][]string{{"apply", "-", "--dry-run"}, {"apply", "-"}} {
 			if out, ok := s.run(manifest, args...); ok || !strings.Contains(out, want) {

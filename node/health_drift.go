@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/api/backend"
@@ -28,10 +29,15 @@ func (n *Node) driftFix() string {
 	return "supnode apply --config " + n.cfg.File
 }
 
+// resolveWithin bounds the search for the node of a container that the config file has added.
+const resolveWithin = time.Second
+
 // configDrift describes the supervisors that differ from the config file.
 func (s *server) configDrift() (words []string) {
 	for _, m := range s.node.cfg.Manifests {
-		m = m.WithDefaults().Unescaped()
+		ctx, cancel := context.WithTimeout(s.ctx, resolveWithin)
+		m = *s.admission().Resolve(ctx, m.WithDefaults().Unescaped())
+		cancel()
 		var changes []sup.Change
 		s.replica.FSM.View(func(state *fsm.State) {
 			if h := state.Supervisor(m.Name); h != nil && h.Status != sup.StatusStarting {

@@ -79,7 +79,15 @@ func (h *Handle) startAgain(ctx context.Context, at Cluster, o Options, stopped 
 
 // isNewManifest reports whether o is known to be valid and to differ from all recorded revisions.
 func (h *Handle) isNewManifest(ctx context.Context, o Options) bool {
-	o, invalid := o.Prepared()
+	withDefaultNetworks := func(s Spec) Spec { // as the cluster fills them in
+		return s.WithNetworks(func(_ Key, c *ChildSpec) Network {
+			if c.LacksNetwork() {
+				return NetworkPrivate
+			}
+			return NetworkHost
+		})
+	}
+	o, invalid := withDefaultNetworks(o).Prepared()
 	revisions, err := h.History(ctx)
 	if err != nil || len(invalid) > 0 {
 		return false
@@ -89,7 +97,7 @@ func (h *Handle) isNewManifest(ctx context.Context, o Options) bool {
 		if err != nil {
 			return false
 		}
-		if recorded, _ := export.Manifest.Prepared(); recorded.Matches(o) {
+		if recorded, _ := withDefaultNetworks(export.Manifest).Prepared(); recorded.Matches(o) {
 			return false
 		}
 	}

@@ -77,7 +77,7 @@ func TestConfigMatchesProduct(t *testing.T) {
 	const transport, bolt = "raft.NetworkTransportConfig", "bbolt.Options"
 	node := filepath.Join("..", "..", "node")
 	product, bare := settings(t, filepath.Join(node, "internal", "consensus", "replica", "replica.go"), transport), settings(t, "config.go", transport, bolt)
-	for k, v := range settings(t, filepath.Join(node, "store", "store.go"), bolt) {
+	for k, v := range settings(t, filepath.Join(node, "..", "internal", "datadir", "store", "store.go"), bolt) {
 		product[k] = v
 	}
 	for _, own := range []string{"rc.LocalID", "rc.NotifyCh", "rc.Logger", "maxAppendEntries", transport + ".Stream", transport + ".Logger", bolt + ".Timeout", bolt + ".OpenFile", "lockWait",

@@ -79,6 +79,9 @@ func openCache(dir string, inUse bool, copies []string) (_ *Cache, err error) {
 	for _, d := range digests {
 		if (inUse || len(boot) > 0) && bytes.Equal(boot, previous) {
 			c.trees[d] = &tree{used: modifiedAt(c.path(d) + listingSuffix)}
+			if !inUse { // the next user of the tree opens it again
+				_ = os.Chmod(c.path(d), 0o700) // it fails only if the tree is unusable
+			}
 		} else if err := errors.Join(removeAll(c.path(d)), os.RemoveAll(c.path(d)+listingSuffix)); err != nil {
 			return nil, err
 		}

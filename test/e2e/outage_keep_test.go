@@ -19,7 +19,7 @@ func (h *outage) keep(id sup.ChildID, node sup.NodeName) sup.ChildSpec {
 
 func TestKeepSurvivesQuorumLoss(t *testing.T) {
 	h := startOutage(t)
-	h.startSupervisor(sup.Spec{Name: "app", Intensity: sup.NoRestarts, Children: []sup.ChildSpec{
+	h.startSupervisor(sup.Spec{Name: "app", Intensity: &sup.Intensity{Within: sup.DefaultIntensity.Within}, Children: []sup.ChildSpec{
 		h.keep("db", "n1"), h.keep("web", "n4"), h.keep("crashes", "n4"), h.daemon("job1", "n1", 0), h.daemon("job4", "n4", 0),
 	}})
 	before := map[string]sup.ChildInfo{}

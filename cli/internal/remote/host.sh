@@ -122,7 +122,11 @@ check_unchanged() {
 copy_files() {
   check_unchanged
   if $1; then install -D -m 644 -t /etc/systemd/system/supnode.service.d files/containers.conf; fi
-  [ ! -x /usr/share/supnode/setup-accounts ] || /usr/share/supnode/setup-accounts # it comes with the program that uses them
+  if [ -x /usr/share/supnode/setup-accounts ]; then
+    /usr/share/supnode/setup-accounts
+  else # the host has the package of an earlier release, which would take auto for a user
+    sed -i 's/users: \[auto, /users: [/' etc/supnode.yaml
+  fi
   install -d -m 711 -o supnode -g supnode /var/lib/supnode-volumes
   mv etc/supnode.yaml .
   install -D -m 600 -t $etc "etc/$node.pem" # comes first, and tells the next run whose files these are

@@ -88,6 +88,8 @@ type Query struct {
 	// Request makes a QuerySupervisor say what the request with this idempotency key waits for. An empty
 	// key stands for the operation in progress.
 	Request *string `json:"explaining a wait" cbor:"910,keyasint,omitempty" since:"9"`
+	// Stored says that the Manifest of a QueryChanges is a revision, to which no new default or refusal applies.
+	Stored bool `cbor:"1520,keyasint,omitempty" since:"12,optional"`
 	// Brief lets a QuerySupervisor omit what it could only learn by visiting every child.
 	Brief bool `cbor:"1540,keyasint,omitempty" since:"12,optional"`
 	// StateAt makes the HasState of a QuerySupervisor describe that path instead.

@@ -20,6 +20,8 @@ import (
 type Checker struct {
 	Leader sup.NodeName
 	View   func(func(*fsm.State))
+	// Stored is set for the preview of a rollback, whose manifest comes from the state.
+	Stored bool
 
 	Keys interface {
 		Lacks(id string) bool
@@ -96,6 +98,14 @@ func (c *Checker) Admit(ctx context.Context, cmd fsm.Command, mode Mode) Result 
 		return Result{Command: cmd}
 	}
 	return r.Result
+}
+
+// Resolve returns a manifest with the networks and the placement that an apply would store, as far as it would get.
+func (c *Checker) Resolve(ctx context.Context, manifest sup.Spec) *sup.Spec {
+	r := &candidate{Checker: c, Result: Result{Command: fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: manifest}}}, mode: Drift}
+	r.Spec = &manifest
+	_ = r.run(ctx, []check{(*candidate).resolveNetworks, (*candidate).keepSelectors, (*candidate).placeWriters}) // a refusal is a difference
+	return r.Spec
 }
 
 // checkReturningChildren repeats the checks with the dynamic children that a start brings back. It uses

@@ -11,7 +11,7 @@ import (
 // resume or a rollback, use what is stored, so neither a new default nor its refusal applies to them.
 func (r *candidate) isWritten() bool {
 	switch c := r.Command; {
-	case r.returning:
+	case r.returning || r.Stored:
 		return false
 	case c.ApplyManifest != nil:
 		return c.ApplyManifest.Scaled == nil

@@ -113,6 +113,8 @@ type VolumeUser struct {
 	Inc sup.Incarnation
 	// UID and GID own a command's new volumes. An ID of -1 stands for the user or group of this process.
 	UID, GID int
+	// Shared, unless it is nil, gets the names of the volumes that a container or another user also has.
+	Shared func([]sup.ChildID)
 	// Initial is set for a container. It returns the directory of the image over which a volume is
 	// mounted, or "" if there is none, and the owner of a volume to which the image contributes nothing.
 	Initial func(name sup.ChildID) (dir string, uid, gid int, err error)

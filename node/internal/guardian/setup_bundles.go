@@ -4,7 +4,6 @@ package guardian
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -85,17 +84,19 @@ func (r *Runner) openVolumes(ctx context.Context, p Program, spawn agent.Spawn, 
 		return nil, err
 	}
 	u.UID, u.GID = who.Owner()
+	var shared []sup.ChildID
+	u.Shared = func(names []sup.ChildID) { shared = names }
 	dirs, err := r.config.NamedVolumes.Open(ctx, u)
 	for _, m := range mounts {
 		if err == nil {
-			err = r.ownVolume(p, spawn.Key, m.Volume, dirs[m.Volume], who)
+			err = r.ownVolume(p, m.Volume, dirs[m.Volume], who, slices.Contains(shared, m.Volume))
 		}
 	}
 	return dirs, err
 }
 
 // ownVolume lets a command use a volume, and keeps other apps out.
-func (r *Runner) ownVolume(p Program, k sup.Key, name sup.ChildID, dir string, who *account.Credentials) error {
+func (r *Runner) ownVolume(p Program, name sup.ChildID, dir string, who *account.Credentials, isShared bool) error {
 	pool := r.config.pool
 	if pool != nil && who != nil {
 		// Without access control lists, the mode of the volume itself protects it.
@@ -103,27 +104,10 @@ func (r *Runner) ownVolume(p Program, k sup.Key, name sup.ChildID, dir string, w
 			return err
 		}
 	}
-	if p.adopts(pool, dir, who) && !r.hasOtherUser(p, sup.Key{Supervisor: appOf(k), Child: name}) {
+	if !isShared && p.adopts(pool, dir, who) {
 		if err := who.Adopt(dir); err != nil {
 			return fmt.Errorf("give volume %s to user %d: %w", name, who.UID, err)
 		}
 	}
 	return checkOwner(name, dir, who)
-}
-
-// hasOtherUser reports whether a volume is used by a container, or by a command with another user than p.
-func (r *Runner) hasOtherUser(p Program, volume sup.Key) bool {
-	var siblings [][]json.RawMessage
-	r.mu.Lock()
-	for _, t := range r.tasks {
-		if appOf(t.spawn.Key) == volume.Supervisor {
-			siblings = append(siblings, t.spawn.Args)
-		}
-	}
-	r.mu.Unlock()
-	return slices.ContainsFunc(siblings, func(args []json.RawMessage) bool {
-		other, _ := ParseProgram(args) // an invalid one has no volumes
-		mounts := slices.ContainsFunc(other.namedVolumes(), func(m sup.Mount) bool { return m.Volume == volume.Child })
-		return mounts && (other.Image != "" || other.User != p.User)
-	})
 }

@@ -2,7 +2,9 @@ package proxy
 
 import (
 	"context"
+	"fmt"
 	"net"
+	"os"
 	"time"
 
 	"github.com/supnode/supnode/internal/container/privatenet"
@@ -21,7 +23,11 @@ const (
 )
 
 // listenDNS is listen for a name server. It continues while the node drains, because containers still run then.
-func (s *server) listenDNS(m message) bool {
+func (s *server) listenDNS(m message, hosts *os.File) bool {
+	path := m.Listener.Name // hosts is nil if the container has just exited
+	if hosts != nil {
+		path = fmt.Sprint("/proc/self/fd/", hosts.Fd()) // only root can enter its directory
+	}
 	if s.resolver == nil {
 		s.resolver = privatenet.NewResolver(privatenet.HostNameServers, s.table.Load().Files/filesPerLookup)
 	}
@@ -31,15 +37,16 @@ func (s *server) listenDNS(m message) bool {
 		if err != nil {
 			return false
 		}
-		serve = func(ctx, stop context.Context) { s.resolver.ServeUDP(ctx, stop, conn, m.Listener.Name) }
+		serve = func(ctx, stop context.Context) { s.resolver.ServeUDP(ctx, stop, conn, path) }
 	} else {
 		l, err := net.FileListener(m.socket)
 		if err != nil {
 			return false
 		}
-		serve = func(ctx, stop context.Context) { s.resolver.ServeTCP(ctx, stop, l, m.Listener.Name) }
+		serve = func(ctx, stop context.Context) { s.resolver.ServeTCP(ctx, stop, l, path) }
 	}
 	s.start(s.ctx, m.ID, func(ctx context.Context) {
+		defer hosts.Close()
 		stop, stopReading := context.WithCancel(ctx)
 		s.serving.Go(func() {
 			defer stopReading()

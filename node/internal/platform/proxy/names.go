@@ -131,7 +131,7 @@ func (t *table) admitSibling(from sup.NodeName, q streamRequest) (*pool, *fsm.Ba
 	return nil, nil, request.NotRunning(q.Run.Key, "is not running behind "+q.Sibling.To.String())
 }
 
-// serveNames serves the connections of a private container to its siblings. opened is the message with opGate.
+// serveNames serves the connections of a private container to its siblings. opened is the message with opOpened.
 func (s *server) serveNames(l *listener, opened message) {
 	g := &gate{listener: l, connect: func(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
 		return s.connectSibling(ctx, siblingRequest{sup.Name(l.Name), to})

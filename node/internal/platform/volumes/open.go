@@ -54,6 +54,9 @@ func (s *Service) Open(ctx context.Context, u guardian.VolumeUser) (map[sup.Chil
 		case err != nil:
 			return nil, fmt.Errorf("cannot open the volumes: %w", err)
 		case len(reply.Bound) > 0:
+			if u.Shared != nil {
+				u.Shared(reply.Shared)
+			}
 			return s.store.open(u, reply.Bound)
 		case reply.Wait != "" && time.Now().After(giveUp):
 			return nil, errors.New(reply.Wait)
