@@ -48,6 +48,12 @@ func (n *Node) execute(ctx context.Context, cmd fsm.Command, key string, committ
 	req.By = reqctx.Requester(ctx)
 	cmd.Request = req
 	reply, err := n.submit(ctx, request.Envelope{Command: cmd, Committed: committed})
+	if before, ok := request.WithEarlierIntensity(cmd); ok && key != "" && isKeyReused(reply, err) {
+		if earlier, failed := request.Identify(before, key); failed == nil { // it gets the recorded outcome if it matches
+			req.Hash = earlier.Hash
+			reply, err = n.submit(ctx, request.Envelope{Command: cmd, Committed: committed})
+		}
+	}
 	for _, w := range reply.Warnings { // Go callers get no response to carry them
 		n.notices().Warn("saved state has outlived its child", "warning", w)
 	}
@@ -62,6 +68,12 @@ func (n *Node) execute(ctx context.Context, cmd fsm.Command, key string, committ
 		}
 	}
 	return reply, request.RenameCommands(n.adaptRemedy(err))
+}
+
+func isKeyReused(reply fsm.Outcome, err error) bool {
+	p, _ := errors.AsType[*sup.Problem](err)
+	p = cmp.Or(p, reply.Problem)
+	return p != nil && p.Code == sup.CodeIdempotencyKeyReused
 }
 
 // submit sends req to the leader, retrying until it gets an answer.

@@ -46,7 +46,7 @@ func (l *loader) warnOfExposure() {
 	}
 	if n.Exec.Enabled && len(n.Exec.Users) == 0 && n.Exec.Accounts == "" && !hasAccounts(n.DataDir) {
 		l.warn("exec.users is empty: commands on this server run as supnode's user, so whoever starts them can read " +
-			"every secret and key and control the cluster; set exec.users")
+			"every secret and key and control the cluster; set exec.users, or on an installed host run /usr/share/supnode/setup-accounts")
 	}
 }
 

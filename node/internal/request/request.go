@@ -130,6 +130,26 @@ func prepareTopLevel(spec sup.Spec) (sup.Spec, []sup.FieldError) {
 	return spec, errs
 }
 
+// WithEarlierIntensity returns a prepared command as a release before format 12 has recorded it, if its manifest left
+// out restart_intensity. ok is false if the manifest cannot have left it out, or has the same default as then.
+func WithEarlierIntensity(cmd fsm.Command) (_ fsm.Command, ok bool) {
+	var spec *sup.Spec
+	if cmd.StartSupervisor != nil {
+		cmd.StartSupervisor = new(*cmd.StartSupervisor)
+		spec = &cmd.StartSupervisor.Spec
+	} else if cmd.ApplyManifest != nil {
+		cmd.ApplyManifest = new(*cmd.ApplyManifest)
+		spec = &cmd.ApplyManifest.Spec
+	}
+	waiting := sup.DefaultIntensity
+	waiting.Exceeded = sup.ExceededWait
+	if spec == nil || *spec.Intensity != waiting {
+		return cmd, false
+	}
+	spec.Intensity = new(sup.DefaultIntensity)
+	return cmd, true
+}
+
 // Identify returns the idempotency record of cmd. If key is empty, it generates one.
 func Identify(cmd fsm.Command, key string) (*fsm.Request, error) {
 	cmd.Request = nil
