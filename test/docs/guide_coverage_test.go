@@ -115,8 +115,9 @@ var otherExamples = map[string]map[string]string{
 	},
 	"https.md": {"proxy_protocol: [": "needs a balancer; TestYAMLExamplesAreValid checks its keys, and package httpproxy tests the protocol"},
 	"publish.md": {
-		"renew()":    "TestFloatingAddress",
-		"name: edge": "TestFloatingAddress",
+		"renew()":         "TestFloatingAddress",
+		"name: edge":      "TestFloatingAddress",
+		"shop-containers": "TestPrometheusReachesEachPrivateReplica",
 	},
 	"requests.md": {
 		"$ supnode status": "TestFailingRouteIsInStatusAndTheAccessLog",

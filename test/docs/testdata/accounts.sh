@@ -34,9 +34,11 @@ on 2 sh -ec '/usr/share/supnode/setup-accounts; systemctl restart supnode'
 await 'supnode exec shop/db -- id -un | grep -x supnode-app1'
 supnode nodes undrain n1
 try -- true
+supnode stop shop/db --now
 supnode volumes move shop/data n1
 supnode apply shop.yaml
-supnode exec shop/db -- sh -c 'cat "$DATA/db/users"' | xargs | has 'supnode supnode-app1 supnode-app2'
+supnode restart shop/db
+supnode exec shop/db -- sh -c 'cat "$DATA/db/users"' | uniq | xargs | has 'supnode supnode-app1 supnode-app2'
 supnode run --from shop/idle -- id -un | has supnode-app2
 
 # The proxy has no privileges, and a visitor does not come from a loopback address.

@@ -67,7 +67,7 @@ func TestPrometheusReachesEachPrivateReplica(t *testing.T) {
 	}
 	s.Write("root/www/cgi-bin/metrics", "#!/bin/sh\necho Content-Type: text/plain; echo; echo \"up{host=\\\"$(hostname)\\\"} 1\"")
 	s.Push("v1", "shop/web:1", "")
-	h := s.startHosts(2)
+	h := s.startHosts(3)
 	s.Write("shop.yaml", `{name: shop, children: [
   {id: web, image: "`+registry+`/shop/web:1", count: 2, container_port: 80, ready: {http: /}, labels: {__metrics_path__: /cgi-bin/metrics}},
   {id: site, image: "`+registry+`/shop/web:1", container_port: 80, ready: {http: /}, labels: {__metrics_path__: /index.html}}]}`)

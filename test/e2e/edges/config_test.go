@@ -104,7 +104,7 @@ func TestEachInvalidConfigField(t *testing.T) {
 		"an unknown key":          {"data_dir:", "datadir:", "3:3", []string{`unknown key "datadir" in node`, `did you mean "data_dir"?`}},
 		"not YAML":                {"admin:\n", "admin: }\n", "", []string{"this is not valid YAML"}},
 		"an empty file":           {goodConfig, "", "1:1", []string{"node.name is missing"}},
-		"binary content":          {goodConfig, "\x00\xff\x80", "", []string{"not"}},
+		"binary content":          {goodConfig, "\x00\xff\x80", "", []string{"NUL byte"}},
 		"an agent without listen": {"  name: n1\n", "  name: a9\n", "", []string{"one of the names is mistyped"}},
 	} {
 		t.Run(field, func(t *testing.T) {
