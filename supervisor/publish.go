@@ -154,7 +154,7 @@ func (v *validator) publish(at string, c ChildSpec) {
 		}
 		if p.Port < 0 || p.Port > maxPort {
 			v.add(in+"port", "%d is not between 1 and %d", p.Port, maxPort)
-		} else if p.Port == port && port != 0 && !c.HasOwnNetwork() {
+		} else if p.Port == port && port != 0 && !c.HasOwnNetwork() && !c.LacksNetwork() {
 			v.add(own.location, "the command itself listens on port %d; publish another port", port)
 		}
 		if len(p.Nodes) > maxPublishedNodes {
