@@ -3,7 +3,6 @@ package deploycmd
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -70,7 +69,7 @@ func (c *command) recordedArchives(ctx context.Context, name supervisor.Name) (m
 // build builds an image with the client's Docker or Podman, and saves it by its ID. The archive thus has
 // no tags and, as a bundle, no times, so an unchanged image keeps its digest.
 func (c *command) build(ctx context.Context, f *applied, b *compose.Build) (*bundle.Source, error) {
-	program, err := builder()
+	program, err := buildflags.Builder()
 	if err != nil {
 		return nil, err
 	}
@@ -117,19 +116,6 @@ func (f *applied) removeBuilds() {
 	for _, dir := range f.buildDirs {
 		_ = os.RemoveAll(dir) // it is temporary
 	}
-}
-
-// builder returns the path of the program that builds images.
-func builder() (string, error) {
-	if name := os.Getenv("SUPNODE_BUILDER"); name != "" {
-		return exec.LookPath(name)
-	}
-	for _, name := range []string{"docker", "podman"} {
-		if path, err := exec.LookPath(name); err == nil {
-			return path, nil
-		}
-	}
-	return "", errors.New("neither docker nor podman is in PATH; install one of them, or replace build with image")
 }
 
 // nodePlatform returns the platform of the node that answers.

@@ -81,7 +81,7 @@ func (f *applied) likelyRefusals(earlier []applied) (refusals []string) {
 					v.Missing.Line, v.Missing.Message))
 		}
 		for _, b := range p.Builds {
-			program, err := builder()
+			program, err := buildflags.Builder()
 			if err := cmp.Or(b.Check(), err, buildflags.CheckContexts(program, b.Args)); err != nil {
 				refusals = append(refusals,
 					fmt.Sprintf("apply will refuse this unless the cluster has an image of %s: %s", b.Services[0], err))

@@ -194,7 +194,7 @@ func TestContainerKeepsItsHostName(t *testing.T) {
 	const script = `args: [sh, -c, 'hostname >> /data/names; exec sleep 1000'], image: REGISTRY/shop/db:1, shutdown_timeout: 0s`
 	s.Write("shop.yaml", s.Expand(`{name: shop, selector: {node: n1, fallback: random}, restart_intensity: {exceeded: wait}, children: [
   {id: private, network: private, volumes: ["a:/data"], `+script+`},
-  {id: host, volumes: ["b:/data"], `+script+`},
+  {id: host, network: host, volumes: ["b:/data"], `+script+`},
   {id: plain, port: 8000, container_port: 80, tmpfs: [/data], `+script+`}]}`))
 	names := func() string {
 		return h.Run("for id in private host plain; do supnode exec shop/$id -- hostname < /dev/null; done")
