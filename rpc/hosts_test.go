@@ -55,6 +55,9 @@ type fakeConn struct {
 	to string
 }
 
+// RemoteAddr is not that of a socket, whose user the port would check.
+func (*fakeConn) RemoteAddr() net.Addr { return &net.UnixAddr{} }
+
 func (fakeConn) Close() error { return nil }
 
 func (n *fakeNetwork) dial(ctx context.Context, _, addr string) (net.Conn, error) {

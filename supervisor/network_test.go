@@ -22,7 +22,10 @@ func TestNetworkValidation(t *testing.T) {
 		{`{` + privateDB + `,"port":5432}`, "children[0].port"},
 		{`{` + plainAPI + `,"network":"private"}`, "children[0].network"},
 		{`{"id":"db","image":"postgres","network":"bridge"}`, "children[0].network"},
-		{`{"id":"db","image":"postgres","container_port":80,"publish":80}`, "children[0].container_port"},
+		{`{"id":"db","image":"postgres","container_port":80,"publish":80}`, ""},
+		{`{"id":"db","image":"postgres","aliases":["pg"],"publish":{"listen":5432,"port":5432}}`, ""},
+		{`{"id":"db","image":"postgres","network":"host","aliases":["pg"]}`, "children[0].aliases"},
+		{`{"id":"db","image":"postgres","network":"host","container_port":80}`, "children[0].container_port"},
 		{`{` + privateDB + `,"aliases":["a b"]}`, "children[0].aliases[0]"},
 		{`{` + privateDB + `,"aliases":["a\n1.2.3.4 b"]}`, "children[0].aliases[0]"},
 		{`{` + privateDB + `,"aliases":["localhost"]}`, "children[0].aliases[0]"},
@@ -94,7 +97,7 @@ func TestMappedPortBehindLoopbackIsReported(t *testing.T) {
 		mapped + `,"publish":5432`: true, mapped + `,"publish":"0.0.0.0:5432"`: false, mapped: false,
 		privateDB + `,"container_port":5432,"publish":5432`: false, plainAPI + `,"port":81,"publish":80`: false,
 	} {
-		if got := strings.Join(onlyChild(t, fields).Warnings(), "\n"); strings.Contains(got, "network: private") != want {
+		if got := strings.Join(onlyChild(t, fields).Warnings(), "\n"); strings.Contains(got, "remove port") != want {
 			t.Errorf("%s: got %q", fields, got)
 		}
 	}

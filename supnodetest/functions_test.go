@@ -169,13 +169,19 @@ func TestMessagesStartNoRun(t *testing.T) {
 func TestMessageFailsOnlyIfNoRunWillCome(t *testing.T) {
 	supnodetest.VirtualTime(t, func(t *testing.T) {
 		note := actor.DefineCast[int]("job.note")
-		job := actor.Func("job", func(ctx context.Context, _ struct{}) error {
+		job := actor.Func("job", func(ctx context.Context, a struct{ Sends bool }) error {
+			if !a.Sends {
+				return nil
+			}
 			c := actor.From(ctx)
 			return c.CheckpointWith(0, actor.Send(c.Ref("app", "job"), note.With(0)))
 		})
-		for due, failing := range map[string]bool{"1999-01-01T00:00:00Z": true, "2999-01-01T00:00:00Z": false} {
+		sender := supervisor.ChildSpec{ID: "sender", Behavior: "job", Restart: supervisor.Transient, Args: supervisor.Args(struct{ Sends bool }{true})}
+		for in, failing := range map[time.Duration]bool{time.Minute: true, 24 * time.Hour: false} {
+			due := time.Now().Add(in).UTC().Format(time.RFC3339)
 			c, app := startFunction(t, 1, job, supervisor.ChildSpec{Schedule: &supervisor.Schedule{At: due}})
-			check(t, errorOf(app.StartChild(t.Context(), supervisor.ChildSpec{ID: "sender", Behavior: "job", Restart: supervisor.Transient})))
+			time.Sleep(2 * time.Minute)
+			check(t, errorOf(app.StartChild(t.Context(), sender)))
 			time.Sleep(5 * time.Second) // the message is sent, and the leader arms the schedule
 			messages, err := c.Client().Alarms(t.Context(), supervisor.Key{Supervisor: "app"}, false)
 			if len(messages) != 1 || (messages[0].Attempts > 0) != failing {
