@@ -69,7 +69,7 @@ var refusals = []refusal{
 	{rule: "execContainer", command: `"shm_size": "1MiB"`},
 	{rule: "execNetwork", command: `"network": "private"`},
 	{rule: "execVolumes", command: `"volumes": ["/host:/inside"]`},
-	{rule: "network", command: `"image": "example.test/app:1", "container_port": 80`},
+	{rule: "network", command: `"image": "example.test/app:1", "container_port": 80, "network": "host"`},
 	{rule: "probePorts", command: `"ready": {"tcp": "127.0.0.1:${PORT}"}`},
 	{rule: "volumeUser", command: `"volumes": ["data"]`, child: `"on_disconnect": "keep", "replace_after": "1m"`},
 }
