@@ -30,7 +30,7 @@ func (w *world) wantReplicas(want map[sup.NodeName]int) {
 
 func TestDrainKeepsBudgetAcrossLeaders(t *testing.T) {
 	w := commanders(t)
-	w.startSet(4, nil)
+	w.startSet(4, sup.LocalFirst)
 	w.seen()
 	w.ask(fsm.Command{Drain: &fsm.Drain{Node: "n2"}})
 	w.commit()
@@ -50,7 +50,7 @@ func TestDrainKeepsBudgetAcrossLeaders(t *testing.T) {
 
 func TestLeaveDeadlineOverridesBudget(t *testing.T) {
 	w := commanders(t)
-	w.startSet(4, nil)
+	w.startSet(4, sup.LocalFirst)
 	w.from("n2", lease.FromAgent{Goodbye: &lease.Goodbye{Session: w.session["n2"], Within: 2 * second}})
 	w.run(second / 2)
 	w.want(w.stopping("n2") == 1, "%d replicas stop while there is time", w.stopping("n2"))
@@ -61,7 +61,7 @@ func TestLeaveDeadlineOverridesBudget(t *testing.T) {
 func TestDrainKeepsCommandThatNoTargetCanStart(t *testing.T) {
 	w := commanders(t)
 	w.m.cfg.ChecksStarts = true
-	w.startSet(1, nil)
+	w.startSet(1, sup.LocalFirst)
 	w.ask(fsm.Command{Drain: &fsm.Drain{Node: "n2"}})
 	w.settle()
 	w.step(StartsChecked{Unfit: []bool{true}})
