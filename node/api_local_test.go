@@ -18,6 +18,7 @@ func TestLocalNodeListsAlarmsAndCannotBeRemoved(t *testing.T) {
 		clock := actor.New("clock", func(c *actor.Context, _ struct{}) (int, error) {
 			return 0, c.SetAlarm("morning", c.Now().Add(time.Hour), ring.With(1))
 		})
+		actor.OnCast(clock, ring, func(*actor.Context, int, int) error { return nil })
 		n, err := startLocal(t.Context(), localConfig(t.TempDir(), []actor.Behavior{clock}))
 		expect.NoError(t, err)
 		defer n.Close()
