@@ -12,9 +12,9 @@ import (
 func TestReplicasWithoutProbeGetAdvice(t *testing.T) {
 	const job, web = `"restart": "transient", "ready": {"exit": true}`, `"port": 5000, "publish": 8000`
 	for fields, want := range map[string]string{
-		job:                             "",
-		web:                             "",
-		web + `, "count": 2`:            "app/a has replicas behind a published port",
+		job:                  "",
+		web:                  "",
+		web + `, "count": 2`: "app/a has replicas behind a published port",
 		web + `, "count": 2, "ready": {"tcp": "127.0.0.1:${PORT}"}`: "",
 		web + `, "count": 2, "route": "a.test"`:                     "",
 	} {
