@@ -131,7 +131,7 @@ func (a *api) named(ctx context.Context, name string) (param.OneChild, error) {
 	if err != nil {
 		return param.OneChild{}, err
 	}
-	return param.OneChild{ans.Names[0].Supervisor, ans.Names[0].Child}, nil
+	return param.OneChild{Supervisor: ans.Names[0].Supervisor, Child: ans.Names[0].Child}, nil
 }
 
 func (a *api) setName(ctx context.Context, w param.Writing, c fsm.SetName) (fsm.Outcome, error) {

@@ -90,7 +90,7 @@ func getThrough(ctx context.Context, opened backend.Tunnel, path string) ([]byte
 	carrier, served := net.Pipe()
 	var serving sync.WaitGroup
 	serving.Go(func() { opened.Serve(ctx, served) })
-	serving.Go(func() { _ = framing.Carry(far, carrier) }) // a failure also fails the request
+	serving.Go(func() { _ = framing.Carry(endingPipe{far}, carrier) }) // a failure also fails the request
 	defer serving.Wait()
 	defer carrier.Close()
 	defer near.Close()
@@ -109,6 +109,11 @@ func getThrough(ctx context.Context, opened backend.Tunnel, path string) ([]byte
 	}
 	return io.ReadAll(http.MaxBytesReader(nil, answer.Body, maxMetrics))
 }
+
+// endingPipe passes on the end of an answer that has no length.
+type endingPipe struct{ net.Conn }
+
+func (p endingPipe) CloseWrite() error { return p.Close() }
 
 // scrapedTarget turns the target of a private container into its path in the API at host.
 func scrapedTarget(g *targetGroup, e sup.Endpoint, host string) {

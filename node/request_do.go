@@ -48,10 +48,10 @@ func (n *Node) execute(ctx context.Context, cmd fsm.Command, key string, committ
 	req.By = reqctx.Requester(ctx)
 	cmd.Request = req
 	reply, err := n.submit(ctx, request.Envelope{Command: cmd, Committed: committed})
-	if before, ok := request.WithEarlierIntensity(cmd); ok && key != "" && isKeyReused(reply, err) {
+	if before, ok := request.WithEarlierIntensity(cmd); ok && key != "" && n.mayBeRecorded(key, reply, err) {
 		if earlier, failed := request.Identify(before, key); failed == nil { // it gets the recorded outcome if it matches
 			req.Hash = earlier.Hash
-			reply, err = n.submit(ctx, request.Envelope{Command: cmd, Committed: committed})
+			reply, err = n.submit(ctx, request.Envelope{Command: before, Committed: committed})
 		}
 	}
 	for _, w := range reply.Warnings { // Go callers get no response to carry them
@@ -70,7 +70,12 @@ func (n *Node) execute(ctx context.Context, cmd fsm.Command, key string, committ
 	return reply, request.RenameCommands(n.adaptRemedy(err))
 }
 
-func isKeyReused(reply fsm.Outcome, err error) bool {
+// mayBeRecorded reports whether a request has failed although an earlier one with its key has an outcome.
+func (n *Node) mayBeRecorded(key string, reply fsm.Outcome, err error) (known bool) {
+	if s := n.server(); s != nil && errors.As(err, new(*sup.OlderNodesError)) { // version 1 refuses the new default first
+		s.replica.FSM.View(func(state *fsm.State) { _, _, known = state.Outcome(key) })
+		return known
+	}
 	p, _ := errors.AsType[*sup.Problem](err)
 	p = cmp.Or(p, reply.Problem)
 	return p != nil && p.Code == sup.CodeIdempotencyKeyReused

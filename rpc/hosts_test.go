@@ -56,7 +56,7 @@ type fakeConn struct {
 }
 
 // RemoteAddr is not that of a socket, whose user the port would check.
-func (*fakeConn) RemoteAddr() net.Addr { return &net.UnixAddr{} }
+func (fakeConn) RemoteAddr() net.Addr { return &net.UnixAddr{} }
 
 func (fakeConn) Close() error { return nil }
 
