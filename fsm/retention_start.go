@@ -194,13 +194,6 @@ func portsOf(spec *sup.ChildSpec) (ports []int) {
 	return ports
 }
 
-// checkKeptChildren refuses a manifest that conflicts with the dynamic children that c keeps. It remains
-// for compatibility; admission uses WithReturningChildren.
-func (s *State) checkKeptChildren(c *StartSupervisor) *sup.Problem {
-	_, p := s.withReturning(c.mode(), &c.Spec)
-	return p
-}
-
 // withReturning validates and returns a manifest together with the dynamic children that its start
 // brings back. It returns nil if there are none. Apply cannot use it, because the rules of validation may
 // change between versions.

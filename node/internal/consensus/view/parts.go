@@ -22,8 +22,7 @@ type Table struct {
 
 // Table returns the section of services.
 func (v *View) Table() Table {
-	at := v.Services.Head.Stamp
-	return Table{TableVersion{Gen: at.Gen, Index: at.Index}, &v.Services.Content}
+	return Table{TableVersion(v.Services.Head.Stamp), &v.Services.Content}
 }
 
 // MergeTable takes the services of a table if they are newer, and settles the view.
