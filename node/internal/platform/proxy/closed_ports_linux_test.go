@@ -51,10 +51,10 @@ func attachServer(t *testing.T, host Host) *server {
 }
 
 func TestHeldConnectDoesNotPollTheNode(t *testing.T) {
-	var n closedNode
+	n := new(closedNode)
 	addr := machine.Addr()
 	n.closed.Port = netip.MustParseAddrPort(addr).Port()
-	s := attachServer(t, &n)
+	s := attachServer(t, n)
 	db := fsm.Sibling{ID: "db", Settled: true, Backends: []fsm.SiblingBackend{{Backend: backendOn("n2", "db", true)}}}
 	connect := func(when string, held time.Duration, want int64) {
 		db.LaunchedAt = time.Now().Add(held - listenWithin).UnixNano()
@@ -64,13 +64,15 @@ func TestHeldConnectDoesNotPollTheNode(t *testing.T) {
 			t.Errorf("%s: got %v after asking the node %d times, want %d", when, err, got, want)
 		}
 	}
-	n.closed.InContainer = true
-	connect("a container", 0, 1)
-	connect("the container again, whose ports the proxy cannot see", 0, 1)
-	n.closed.InContainer = false
 	const severalAttempts = 8 * MinRetry
 	connect("the first client", severalAttempts, 1)
 	connect("another client", severalAttempts, 0)
 	defer must(net.Listen("tcp4", addr)).Close()
 	connect("after a socket has opened", 0, 1)
+
+	n = &closedNode{closed: n.closed}
+	n.closed.InContainer = true
+	s = attachServer(t, n)
+	connect("a container", 0, 1)
+	connect("the container again, whose ports the proxy cannot see", 0, 1)
 }
