@@ -24,9 +24,9 @@ var childTopics = []struct{ title, guide, fields string }{
 	{"Containers", "[Containers](../guides/containers.md)", "image pull_secret container_port volumes shared_paths network init hostname shm_size tmpfs tty read_only no_new_privileges"},
 	{"Ports and routes", "[Published ports](../guides/publish.md) and [HTTPS](../guides/https.md)", "port publish labels route aliases"},
 	{"Health checks", "[Health checks](../guides/health.md)", "init_timeout ready liveness watchdog"},
-	{"Restarts and stops", "[Supervision rules](supervision.md)", "restart normal_exit backoff max_retries significant shutdown_timeout stop_signal stop_signal_to"},
+	{"Restarts and stops", "[Supervision rules](../internals/supervision.md)", "restart normal_exit backoff max_retries significant shutdown_timeout stop_signal stop_signal_to"},
 	{"Order and rollouts", "[Deployments](../guides/deployments.md)", "after update"},
-	{"Placement and resources", "[Supervision rules](supervision.md)", "selector require max_per_node reserve limits on_disconnect replace_after"},
+	{"Placement and resources", "[Supervision rules](../internals/supervision.md)", "selector require max_per_node reserve limits on_disconnect replace_after"},
 	{"Schedules", "[Scheduled jobs](../guides/schedules.md)", "schedule"},
 	{"Other fields", "", ""},
 }
@@ -40,7 +40,7 @@ func TestManifestReferenceIsCurrent(t *testing.T) {
 		t.Fatalf("%v: %s", err, text)
 	}
 	r.page.WriteString(strings.ReplaceAll(manifestIntro, "´", "`"))
-	r.section(t, "Supervisor", "[Supervision rules](supervision.md)", r.Definitions["Manifest"].Properties, jsonNames(reflect.TypeFor[sup.Spec]()))
+	r.section(t, "Supervisor", "[Supervision rules](../internals/supervision.md)", r.Definitions["Manifest"].Properties, jsonNames(reflect.TypeFor[sup.Spec]()))
 	rest := r.Definitions["ChildSpec"].Properties
 	for _, topic := range childTopics {
 		names := strings.Fields(topic.fields)

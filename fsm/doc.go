@@ -148,7 +148,7 @@
 // return a problem too, so nil means that they allow the request. An empty case of a switch exempts its
 // condition from the later cases. A comment "any order" says why the order of a map cannot affect the result.
 //
-// Codes such as S12 cite the rules in docs/reference/supervision.md, those with C the invariants of
+// Codes such as S12 cite the rules in docs/internals/supervision.md, those with C the invariants of
 // [State.Check], and the others the rules in docs/internals/protocol.md.
 //
 // # Reading

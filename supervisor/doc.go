@@ -33,5 +33,5 @@
 // The OTP rules are pure functions that package fsm applies to the replicated state. [Restart.OnExit]
 // decides whether a child restarts, [Intensity.Count] enforces the restart limit, [Strategy.Reach]
 // selects the siblings that restart with it, and [Choose] picks its node. Codes such as S15 refer to
-// docs/reference/supervision.md.
+// docs/internals/supervision.md.
 package supervisor

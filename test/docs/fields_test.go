@@ -27,10 +27,10 @@ func TestEveryCommandFieldIsDocumented(t *testing.T) {
 	}
 }
 
-// docs/reference/supervision.md must describe every event.
+// docs/internals/supervision.md must describe every event.
 func TestEachEventIsDescribed(t *testing.T) {
 	t.Parallel()
-	_, table, ok := strings.Cut(read(t, filepath.Join("..", "..", "docs", "reference", "supervision.md")), "\n## Events\n")
+	_, table, ok := strings.Cut(read(t, filepath.Join("..", "..", "docs", "internals", "supervision.md")), "\n## Events\n")
 	table, _, _ = strings.Cut(table, "\n## ")
 	types := regexp.MustCompile(`EventType = "(\w+)"`).FindAllStringSubmatch(read(t, filepath.Join("..", "..", "supervisor", "views.go")), -1)
 	if !ok || len(types) == 0 {
@@ -38,7 +38,7 @@ func TestEachEventIsDescribed(t *testing.T) {
 	}
 	for _, e := range types {
 		if !regexp.MustCompile("(?m)^\\| [^|]*`" + e[1] + "`[^|]* \\| .").MatchString(table) {
-			t.Errorf("docs/reference/supervision.md does not mention the event %s", e[1])
+			t.Errorf("docs/internals/supervision.md does not mention the event %s", e[1])
 		}
 	}
 }

@@ -50,7 +50,7 @@ func TestEveryRuleIsTested(t *testing.T) {
 			cited[m[1]] = true
 		}
 	}
-	pages := read(t, "../../docs/reference/supervision.md") + read(t, "../../docs/reference/live-change.md")
+	pages := read(t, "../../docs/internals/supervision.md") + read(t, "../../docs/internals/live-change.md")
 	rules := regexp.MustCompile(`\*\*S(\d+)`).FindAllStringSubmatch(pages, -1)
 	if len(rules) < 60 {
 		t.Fatalf("found only %d rules", len(rules))

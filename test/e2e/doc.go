@@ -1,7 +1,7 @@
 // Package e2e is an implementation detail that tests features on clusters of real processes. The
 // prefix of a file names its subject:
 //
-//   - stories: the rules of docs/reference/supervision.md, checked against the children's journals.
+//   - stories: the rules of docs/internals/supervision.md, checked against the children's journals.
 //     A command counts as started before it writes anything, so start order is checked by
 //     incarnation number, and stop order by exit time.
 //   - handover: drains and graceful leaves. No child may be lost, count as crashed, or be down for

@@ -1,5 +1,5 @@
 // Package model is an implementation detail: an independent reference implementation of
-// docs/reference/supervision.md. TestModel runs random histories against it and package fsm, and
+// docs/internals/supervision.md. TestModel runs random histories against it and package fsm, and
 // compares their visible state after every entry.
 //
 // A Cluster receives the same requests, reports and placements as the FSM. It accepts any eligible

@@ -4,7 +4,7 @@
 // two exchange.
 //
 // Codes such as A1 and U4 cite the rules in docs/internals/protocol.md, which also explains why
-// they are safe. Those that begin with S are in docs/reference/supervision.md.
+// they are safe. Those that begin with S are in docs/internals/supervision.md.
 //
 // # Guarantees
 //

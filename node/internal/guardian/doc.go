@@ -29,7 +29,7 @@
 // death of a supnode that is forking is noticed only when the fork completes.
 //
 // Codes such as A6 cite the rules in docs/internals/protocol.md, and those that begin with S the rules
-// in docs/reference/supervision.md.
+// in docs/internals/supervision.md.
 //
 // # Terms
 //

@@ -7,7 +7,7 @@
 // outcome. Apart from leases, everything they hold can be rebuilt from the replicated state.
 //
 // Codes such as L4, P2 or F1 cite the rules in docs/internals/protocol.md. Codes that begin with S
-// cite the rules of supervision in docs/reference/supervision.md and live-change.md.
+// cite the rules of supervision in docs/internals/supervision.md and live-change.md.
 //
 // # Guarantees
 //

@@ -26,7 +26,7 @@ type Event struct {
 // Key is the child that e is about.
 func (e Event) Key() Key { return Key{Supervisor: e.Supervisor, Child: e.Child} }
 
-// The types that checkers look at; docs/reference/supervision.md, Events, has all.
+// The types that checkers look at; docs/internals/supervision.md, Events, has all.
 const (
 	SupervisorStarted   = "supervisor_started"
 	SupervisorStopped   = "supervisor_stopped"
