@@ -33,7 +33,7 @@
 //     after being queued are counted.
 //   - A graceful stop or move handles the accepted messages first, within the shutdown timeout.
 //   - A stop, a restart or a deploy never deletes the saved state of a key that is not temporary, even
-//     if the deploy removes its supervisor. See docs/reference/saved-state.md.
+//     if the deploy removes its supervisor. See docs/internals/saved-state.md.
 //   - An idle actor holds no goroutine and no buffer.
 //
 // # Message values
@@ -57,3 +57,34 @@
 // The types that connect actors to a node are marked as deprecated, because applications do not need
 // them. They keep working. To run a behavior without a cluster, use package actortest.
 package actor
+
+// # Messages between versions of a program
+//
+//   - The sender lacks a field: The receiver sees its zero value.
+//   - The receiver lacks a field that is zero: The message is delivered.
+//   - The receiver lacks a field that is set, or its type is incompatible: A call fails with
+//     *actor.MessageError; a cast is dropped and counted as lost.
+//   - The same, in a reply: The call was executed, and fails with MessageError.Answer set.
+//   - The receiver has no handler: A call fails with ErrUnhandled; a cast is dropped and counted.
+//
+// # Traces and metrics
+//
+//   - A call or a cast, to any node: Continues the trace of the context that it was sent with.
+//   - A durable message: Continues the trace of the handler that sent it, in every attempt.
+//   - A function started with Context.Go: Continues the trace of the handler that started it. Start
+//     endless loops in init.
+//   - A timer or an alarm: Starts a new trace, so that periodic work does not extend one trace
+//     forever.
+//   - Init, Terminate, and messages whose names begin with actor., such as actor.Up and actor.Down:
+//     Have no span.
+//   - A message sent over HTTP: Continues the trace in the header "Supnode-Trace: traceparent=VALUE".
+//
+// A span ends when its handler returns, even if the handler has deferred its reply with actor.Later. A
+// trace context can have 1,024 bytes. If you also propagate baggage and exceed that size, the longest
+// fields are omitted.
+//
+// A handler's time includes its checkpoints and the calls that it waits for, but not work started with
+// Context.Go. A node times only the first 1,000 handlers of each behavior in each second, so that
+// measuring does not slow down busy actors. Above that rate, the histogram is a sample, and its count
+// is lower than the number of messages. A mailbox can then also appear up to 31 messages longer than
+// it is.

@@ -12,7 +12,7 @@ import (
 )
 
 // A Tracer carries traces from senders to handlers. Its methods are called concurrently. The carrier
-// converts to OpenTelemetry's propagation.MapCarrier; see docs/guides/observe-actors.md.
+// converts to OpenTelemetry's propagation.MapCarrier; see docs/guides/go-api.md.
 type Tracer interface {
 	// Inject writes the trace context of a sender into carrier.
 	Inject(ctx context.Context, carrier map[string]string)

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/docs/reference"
 	"github.com/supnode/supnode/test/expect"
 )
 
@@ -19,10 +20,10 @@ import (
 var childTopics = []struct{ title, guide, fields string }{
 	{"Identity and replicas", "[Deployments](../guides/deployments.md)", "id count per_node names"},
 	{"Program and environment", "[Commands](../guides/exec.md)", "command args dir env env_file user group umask stdin_open log attach terminal replaces one_off"},
-	{"Go behaviors and sub-supervisors", "[Go API](../guides/go-api.md) and [Supervision trees](../guides/trees.md)", "behavior supervisor"},
-	{"Bundles, files and secrets", "[Bundles](../guides/bundles.md), [Files](../guides/files.md) and [Secrets](../guides/secrets.md)", "bundle writable secrets env_secret arg_secrets files mounts_only"},
+	{"Go behaviors and sub-supervisors", "[Go API](../guides/go-api.md) and [Supervision trees](../guides/placement.md#restart-related-children-together)", "behavior supervisor"},
+	{"Bundles, files and secrets", "[Bundles](../guides/exec.md#deliver-a-program), [Files](../guides/exec.md#deliver-configuration-files) and [Secrets](../guides/secrets.md)", "bundle writable secrets env_secret arg_secrets files mounts_only"},
 	{"Containers", "[Containers](../guides/containers.md)", "image pull_secret container_port volumes shared_paths network init hostname shm_size tmpfs tty read_only no_new_privileges"},
-	{"Ports and routes", "[Published ports](../guides/publish.md) and [HTTPS](../guides/https.md)", "port publish labels route aliases"},
+	{"Ports and routes", "[Published ports](../guides/names.md#publish-a-port) and [HTTPS](../guides/https.md)", "port publish labels route aliases"},
 	{"Health checks", "[Health checks](../guides/health.md)", "init_timeout ready liveness watchdog"},
 	{"Restarts and stops", "[Supervision rules](../internals/supervision.md)", "restart normal_exit backoff max_retries significant shutdown_timeout stop_signal stop_signal_to"},
 	{"Order and rollouts", "[Deployments](../guides/deployments.md)", "after update"},
@@ -65,11 +66,11 @@ func jsonNames(t reflect.Type) (names []string) {
 }
 
 type manifestReference struct {
-	Definitions map[string]*schema
+	Definitions map[string]*reference.Schema
 	page        strings.Builder
 }
 
-func (r *manifestReference) section(t *testing.T, title, guide string, fields map[string]*schema, names []string) {
+func (r *manifestReference) section(t *testing.T, title, guide string, fields map[string]*reference.Schema, names []string) {
 	if len(names) == 0 {
 		return
 	}
@@ -90,7 +91,7 @@ var (
 )
 
 // row describes a field, followed by the fields of its value.
-func (r *manifestReference) row(t *testing.T, path string, s *schema) {
+func (r *manifestReference) row(t *testing.T, path string, s *reference.Schema) {
 	if s == nil || s.Description == "" {
 		t.Fatalf("the field %s does not exist or has no doc tag", path)
 	}
@@ -102,9 +103,9 @@ func (r *manifestReference) row(t *testing.T, path string, s *schema) {
 		text, fallback = strings.Replace(text, m[0], m[1], 1), m[1]
 	}
 	object, below := r.object(s)
-	kind := strings.NewReplacer("[Manifest](#manifest)", "manifest", "[ChildSpec](#childspec)", "child", "string or number or boolean", "text").Replace(s.name())
+	kind := strings.NewReplacer("[Manifest](#manifest)", "manifest", "[ChildSpec](#childspec)", "child", "string or number or boolean", "text").Replace(s.Name())
 	kind = strings.ReplaceAll(typeLink.ReplaceAllString(kind, "mapping"), "object", "mapping")
-	text = strings.ReplaceAll(text, "(#command)", "(http.md#command)")
+	text = typeLink.ReplaceAllString(text, "$1")
 	fmt.Fprintf(&r.page, "| `%s` | %s | %s | %s |\n", path, kind, fallback, strings.ReplaceAll(text, "|", `\|`))
 	if object != nil {
 		for _, name := range slices.Sorted(maps.Keys(object.Properties)) {
@@ -115,7 +116,7 @@ func (r *manifestReference) row(t *testing.T, path string, s *schema) {
 
 // object returns the named type that a value is or contains, and the path to that type's fields.
 // Manifests and children have sections of their own.
-func (r *manifestReference) object(s *schema) (object *schema, below string) {
+func (r *manifestReference) object(s *reference.Schema) (object *reference.Schema, below string) {
 	if s == nil {
 		return nil, ""
 	}
@@ -140,7 +141,6 @@ supervisor and its children, in YAML or JSON. ´supnode validate FILE´ checks o
 
 ´´´yaml
 name: shop
-restart_intensity: {exceeded: wait}
 children:
   - id: web
     count: 2

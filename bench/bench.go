@@ -144,7 +144,7 @@ func (b *bench) selected(goals string) bool {
 func (b *bench) run(ctx context.Context) (_ *report.Report, err error) {
 	experiments := slices.DeleteFunc(b.experiments(), func(e experiment) bool { return !b.selected(e.goals) })
 	if len(experiments) == 0 {
-		return nil, errors.New("-goals matches no goal; see bench/README.md")
+		return nil, errors.New("-goals matches no goal; see bench/doc.go")
 	}
 	dir, err := os.MkdirTemp("", "supnode-bench-")
 	if err != nil {

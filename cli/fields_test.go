@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/docs/reference"
+	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
 	"github.com/supnode/supnode/test/process"
 )
@@ -54,6 +56,7 @@ var childSamples = map[string]sample{
 // reference.
 func TestChildFieldsAreInEveryInterface(t *testing.T) {
 	t.Parallel()
+	page := httpReference(t)
 	s := startServer(t, "routes: {http: "+machine.Addr()+"}\n")
 	s.run(0, "sup", "start", "--watch", "0", s.write("pool.json", `{"name": "pool", "children": [{"id": "first", "command": "/bin/sleep", "args": [1000]}]}`))
 	s.putSecret("shop-db", "hunter2")
@@ -72,7 +75,7 @@ func TestChildFieldsAreInEveryInterface(t *testing.T) {
 			if has.value == "" {
 				t.Fatalf("give %s a sample", name)
 			}
-			isDocumented(t, f, "ChildSpec", "Child")
+			isDocumented(t, page, f, "ChildSpec", "Child")
 			child := map[string]json.RawMessage{"id": []byte(`"w"`), "behavior": []byte(`"exec"`), "args": []byte(`[{"command":"/bin/sleep","args":["1000"]}]`)}
 			if name == "replace_after" {
 				child["on_disconnect"] = []byte(`"keep"`)
@@ -144,6 +147,7 @@ var supervisorSamples = map[string]struct{ value, shown, beside string }{
 // Every supervisor field must appear in responses, table output and the reference.
 func TestSupervisorFieldsAreInEveryInterface(t *testing.T) {
 	t.Parallel()
+	page := httpReference(t)
 	s := startServer(t, "")
 	for i := range reflect.TypeFor[supervisor.Spec]().NumField() {
 		f := reflect.TypeFor[supervisor.Spec]().Field(i)
@@ -157,7 +161,7 @@ func TestSupervisorFieldsAreInEveryInterface(t *testing.T) {
 			if has.value == "" {
 				t.Fatalf("give %s a sample", name)
 			}
-			isDocumented(t, f, "Manifest", "Supervisor")
+			isDocumented(t, page, f, "Manifest", "Supervisor")
 			sup := strings.ReplaceAll(name, "_", "-")
 			manifest := fmt.Sprintf(`{"name": %q, %q: %s%s}`, sup, name, has.value, has.beside)
 			if name == "name" {
@@ -246,22 +250,25 @@ func asFlags(name string, of reflect.Type, value string) (line []string) {
 	return line
 }
 
-// isDocumented checks that docs/reference/http.md describes a field, or refers to the manifest reference for it.
-func isDocumented(t *testing.T, f reflect.StructField, tables ...string) {
+// httpReference returns the reference that the site has of the HTTP API.
+func httpReference(t *testing.T) string {
+	page, err := reference.HTTP(openAPI(t))
+	expect.NoError(t, err)
+	return page
+}
+
+// isDocumented checks that the reference of the API describes a field, or refers to that of the manifest.
+func isDocumented(t *testing.T, page string, f reflect.StructField, tables ...string) {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join("..", "docs", "reference", "http.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
 	name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 	for _, table := range tables {
-		_, rest, _ := strings.Cut(string(page), "\n### "+table+"\n")
+		_, rest, _ := strings.Cut(page, "\n### "+table+"\n")
 		rest, _, _ = strings.Cut(rest, "\n### ")
 		_, row, _ := strings.Cut(rest, "`"+name+"`")
 		row, _, _ = strings.Cut(row, "\n")
 		doc := strings.TrimSuffix(f.Tag.Get("doc"), ".")
 		if doc == "" || !strings.Contains(row, doc) && !strings.HasSuffix(row, "[manifest](manifest.md))") {
-			t.Errorf("docs/reference/http.md does not describe %s in %s", name, table)
+			t.Errorf("the reference of the API does not describe %s in %s", name, table)
 		}
 	}
 }

@@ -27,14 +27,19 @@ import (
 // releases has the addresses of servers that play this release and later ones.
 type releases struct{ current, fields, kinds, errors string }
 
-func TestFutureServer(t *testing.T) {
-	t.Parallel()
+// openAPI returns the document that a node serves.
+func openAPI(t *testing.T) []byte {
 	api, err := admin.New(supnodetest.Start(t, 1).Node("n1"), admin.Options{})
 	expect.NoError(t, err)
 	answer := httptest.NewRecorder()
 	api.ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/openapi.json", nil))
+	return answer.Body.Bytes()
+}
+
+func TestFutureServer(t *testing.T) {
+	t.Parallel()
 	var doc mockapi.Document
-	expect.NoError(t, json.Unmarshal(answer.Body.Bytes(), &doc))
+	expect.NoError(t, json.Unmarshal(openAPI(t), &doc))
 	r := releases{
 		current: doc.Serve(t, mockapi.Additions{}),
 		fields:  doc.Serve(t, mockapi.Additions{Fields: true}),

@@ -48,7 +48,7 @@ const (
 	argumentLostInFormat11   = "an argument was lost in format 11"
 )
 
-// stateLasts checks the rule of docs/reference/saved-state.md: state belongs to its path until someone deletes it,
+// stateLasts checks the rule of docs/internals/saved-state.md: state belongs to its path until someone deletes it,
 // and the next child with that path and behavior gets it back.
 func stateLasts(g *scenario, e Entry) func(Applied) {
 	g.trackTerminations(e)

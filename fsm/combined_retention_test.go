@@ -63,7 +63,7 @@ func (g *scenario) startKeepingData() *Command {
 }
 
 // checkpointsSurvive checks that the checkpoint of a declared child disappears only for one of the
-// reasons in docs/reference/saved-state.md, and that a worker is never placed without its stored checkpoint.
+// reasons in docs/internals/saved-state.md, and that a worker is never placed without its stored checkpoint.
 func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
 	g.trackTerminations(e)
 	t := g.s.trees.Get(appName)

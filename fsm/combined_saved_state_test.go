@@ -140,7 +140,7 @@ const (
 )
 
 // savedStateSurvives checks that a checkpoint or an alarm changes only through a write, or for a reason
-// in docs/reference/saved-state.md. It also checks that keys with state return. checkpointsSurvive is
+// in docs/internals/saved-state.md. It also checks that keys with state return. checkpointsSurvive is
 // stricter about declared children, and messagesSurvive covers messages.
 func savedStateSurvives(g *scenario, e Entry) func(Applied) {
 	t := g.s.trees.Get(appName)

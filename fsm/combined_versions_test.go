@@ -143,7 +143,7 @@ func setsScale(g *scenario) {
 		case p.Code == sup.CodeDuplicateChild && strings.HasPrefix(string(p.Child), string(set.Child)+"."):
 			// Another child has the ID of a new replica, and IDs are unique (S31).
 		case p.Code == sup.CodeInvalidSpec && slices.ContainsFunc(g.s.Replicas(set), cannotBeCopied):
-			// Replicas can have neither names (S43) nor volumes (volumes.md, Names).
+			// Replicas can have neither names (S43) nor volumes (volumes.md, Rules).
 		default:
 			g.Fatalf("cannot scale %s to %d: %s", set, n-1, p.Detail)
 		}

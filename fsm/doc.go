@@ -157,3 +157,52 @@
 // copies only pointers, and the snapshot is encoded concurrently with Apply. Equal states have equal
 // snapshots. [State.Check] verifies all invariants.
 package fsm
+
+// # Add a log command
+//
+// A log command is a change of the replicated state. Elsewhere, a command is a child that runs a
+// program.
+//
+//  1. Define its struct with cbor tags, and add a pointer to it to Command (fsm/log_command.go) with
+//     cbor and since tags. A json tag on the pointer names the feature when an older cluster refuses
+//     the command.
+//  2. Write its handler as a method of txn, and check its preconditions there. The name of its file
+//     must give a layer that fsm/doc.go lists.
+//  3. Declare it in commandKinds (fsm/apply_commands.go). Dispatch, idempotency, authorization between
+//     nodes and the audit event follow from this entry; the backend's Do then accepts a clientCommand.
+//     If it can start a child, use startingCommand and say what it would start (fsm/apply_intent.go).
+//     Wrap the handler in immediate if the request is never pending. A command that only the leader or
+//     an agent sends is a systemCommand.
+//
+//	clientCommand((*txn).stopChild, func(c *StopChild) summary {
+//		return summary{role: sup.RoleOperator, reason: "stop_child", key: c.Key}
+//	}),
+//
+//  4. Generate it in the combined property test, which fails in the integration tier until you do.
+//     Give it, and each of its flags, a row in operations (fsm/losses_operations_test.go), which
+//     records what a command interrupts or deletes.
+//  5. List it as activity or housekeeping in node/internal/leader/activity_test.go. A periodic log
+//     command that starts no timer also belongs in isHousekeeping, or it keeps an idle cluster
+//     writing.
+//  6. If clients can send it, add it to startsNothing or, for a startingCommand, to routes
+//     (node/internal/admission/admission_test.go).
+//  7. Regenerate the derived files.
+//
+// Input that is invalid in any state is refused before it enters the log, in Prepare
+// (node/internal/request).
+//
+// # Add a placement constraint
+//
+//  1. Add its spec field as above, and validate it in supervisor/constraint.go.
+//  2. Add an entry to constraints (fsm/state_constraints.go). class encodes what the rule reads from a
+//     child, and excludes gives the reason that a node cannot run the child. Apply, the leader,
+//     drains, rebalancing and dry runs all use this list.
+//  3. If the rule limits what runs together on a node, also set competes and full, and tally what a
+//     proposed placement takes in Planned.Add, in the same file. The leader then counts its
+//     uncommitted placements and retries when room is freed, and rebalancing leaves such children in
+//     place. Omit excludes if only the leader should check the rule; dry runs then need a check of
+//     their own, like overflow (fsm/view_dry_run.go).
+//  4. If the rule selects nodes as require does, also add it to two functions that do not use the
+//     list. Node.matches (fsm/state_per_node.go) chooses the nodes of a per-node set, and
+//     GroupRestriction (fsm/platform_volumes_state.go) checks a node for all children that share a
+//     volume.

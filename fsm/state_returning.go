@@ -11,7 +11,7 @@ import (
 // it.
 
 // returns reports whether the dynamic child c is part of the next start of its stopped supervisor rec.
-// It implements the table in docs/reference/saved-state.md.
+// It implements the table in docs/internals/saved-state.md.
 func (s *State) returns(t *tree, mode startMode, rec *Supervisor, c *Child) bool {
 	if !s.has(feature.SavedState) {
 		return mode == startResume || mode == startKeep

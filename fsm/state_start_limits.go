@@ -19,7 +19,7 @@ const (
 )
 
 // StartLimits are the times that govern one start of a child. All count from the start of its program.
-// docs/reference/health.md shows them as a table.
+// docs/guides/health.md shows them as a table.
 type StartLimits struct {
 	Ready    sup.Duration // bounds the start
 	Longest  sup.Duration // if set, Ready excludes waits for a processor or a disk, and this includes them (S14b)

@@ -15,7 +15,7 @@ import (
 	"github.com/supnode/supnode/node/internal/service"
 )
 
-// services holds the features of a node. CONTRIBUTING.md explains how to add one.
+// services holds the features of a node. Package service explains how to add one.
 type services struct {
 	host  *service.Host
 	hooks []service.Hooks // the list of openServices

@@ -19,7 +19,7 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-// The procedure under "A log entry stalls or panics" in docs/operating/integrity.md.
+// The procedure under "Repair damaged data" in docs/operating/recovery.md.
 func TestRecoverBeforeEntryThatPanics(t *testing.T) {
 	if testing.Short() {
 		t.Skip("restarts a server")

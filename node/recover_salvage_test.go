@@ -19,7 +19,7 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-// The procedure under "Invalid state" in docs/operating/integrity.md, on a snapshot that no longer loads.
+// The procedure under "Repair damaged data" in docs/operating/recovery.md, on a snapshot that no longer loads.
 func TestInvalidStateIsReportedAndSalvaged(t *testing.T) {
 	if testing.Short() {
 		t.Skip("restarts a server")

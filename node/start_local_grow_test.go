@@ -16,7 +16,7 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-// These are the steps of "Grow to three servers" in docs/guides/go-api.md.
+// These are the steps of "Grow to three servers" in docs/guides/functions.md.
 func TestLocalNodeGrowsToThreeServers(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)

@@ -26,9 +26,7 @@ contents:
   - {src: cli/internal/remote/files/setup-accounts, dst: /usr/share/supnode/setup-accounts, file_info: {mode: 0755}}
   # Minimal systems do not install /usr/share/doc.
   - {src: "${BUILT}/THIRD_PARTY_NOTICES", dst: /usr/share/licenses/supnode/THIRD_PARTY_NOTICES, expand: true, file_info: {mode: 0644}}
-  - {src: docs, dst: /usr/share/doc/supnode, type: tree}
-  # Config files from earlier releases refer to this path.
-  - {src: reference/config.md, dst: /usr/share/doc/supnode/config.md, type: symlink}
+  - {src: "${BUILT}/docs", dst: /usr/share/doc/supnode, type: tree, expand: true}
   - {src: "${BUILT}/man/*", dst: /usr/share/man/man1/, expand: true}
   - {src: "${BUILT}/supnode.bash", dst: /usr/share/bash-completion/completions/supnode, expand: true}
   - {src: "${BUILT}/supnode.zsh", dst: /usr/share/zsh/vendor-completions/_supnode, expand: true}

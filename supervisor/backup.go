@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// BackupMethod says how the archive of a volume is made (docs/reference/backups.md).
+// BackupMethod says how the archive of a volume is made (docs/guides/backups.md).
 type BackupMethod string
 
 // The BackupMethods.

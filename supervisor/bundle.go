@@ -23,7 +23,7 @@ func (d Digest) Hex() string { return strings.TrimPrefix(string(d), DigestPrefix
 // Short abbreviates the digest for messages.
 func (d Digest) Short() string { return string(d[:min(len(d), len(DigestPrefix)+12)]) }
 
-// BundleInfo describes an uploaded bundle (docs/guides/bundles.md).
+// BundleInfo describes an uploaded bundle (docs/guides/exec.md).
 type BundleInfo struct {
 	Digest     Digest     `json:"digest" doc:"The value for a command's bundle field."`
 	Size       int64      `json:"size" doc:"Total size of the files, in bytes."`

@@ -5,7 +5,7 @@ import "fmt"
 // Code identifies a kind of error. It is the same in the Go API, the HTTP API and the CLI.
 type Code string
 
-// The error codes. docs/reference/http.md lists the codes that each request can return.
+// The error codes. The OpenAPI document lists the codes that each request can return.
 const (
 	CodeInvalidSpec           Code = "invalid_spec"
 	CodeUnauthorized          Code = "unauthorized"

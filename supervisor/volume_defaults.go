@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// A child with a named volume has defaults that suit a database (docs/reference/volumes.md). Its spec
+// A child with a named volume has defaults that suit a database (docs/guides/volumes.md). Its spec
 // stores the general defaults all the same, and the cluster substitutes the others. A manifest
 // therefore has the same stored values in every release, and an upgrade restarts nothing.
 

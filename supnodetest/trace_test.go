@@ -44,7 +44,7 @@ func (t tracer) Start(c *actor.Context, messageType string, carrier map[string]s
 }
 
 func TestGuideShowsTheTestedTracer(t *testing.T) {
-	guide, _ := os.ReadFile("../docs/guides/observe-actors.md")
+	guide, _ := os.ReadFile("../docs/guides/go-api.md")
 	source, _ := os.ReadFile("trace_test.go")
 	if block := regexp.MustCompile("type tracer[^`]+").Find(guide); block == nil || !strings.Contains(string(source), string(block)) {
 		t.Errorf("the guide shows another tracer:\n%s", block)

@@ -18,7 +18,7 @@ import (
 const (
 	openConnections = 10_000
 	// maxKiBPerConnection bounds what an open connection adds to the resident memory of each node
-	// that it passes. docs/guides/publish.md states it.
+	// that it passes. docs/reference/limits.md states it.
 	maxKiBPerConnection = 48
 	maxIdleProxyMiB     = 20
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Usage: docs/pictures/failover.sh SUPNODE
-# Plays the failover of docs/internals/how-it-works.md on loopback, and prints the Raft log of a survivor.
+# Plays the failover of docs/internals/architecture.md on loopback, and prints the Raft log of a survivor.
 set -eu
 supnode=$(realpath "$1")
 dir=$(mktemp -d)

@@ -147,7 +147,7 @@ tests:
           - exp_labels: {severity: critical, job: a, instance: n1}
             exp_annotations:
               summary: "The state on n1 differs from another server's"
-              description: "Replace the server that differs from the majority; its /readyz fails. See Data integrity in docs/operating/integrity.md."
+              description: "Replace the server that differs from the majority; its /readyz fails. See Repair damaged data in docs/operating/recovery.md."
       - {eval_time: 4m, alertname: SupnodeSnapshotInvalid}
       - eval_time: 7m
         alertname: SupnodeSnapshotInvalid
@@ -155,7 +155,7 @@ tests:
           - exp_labels: {severity: critical, job: a, instance: n1}
             exp_annotations:
               summary: "n1 cannot take a valid snapshot"
-              description: "The Raft log is growing and backups fail. See Invalid state in docs/operating/integrity.md."
+              description: "The Raft log is growing and backups fail. See Repair damaged data in docs/operating/recovery.md."
       - {eval_time: 4m, alertname: SupnodeDiskStalled}
       - eval_time: 12m
         alertname: SupnodeDiskStalled

@@ -176,14 +176,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The state on {{ $labels.instance }} differs from another server's"
-          description: "Replace the server that differs from the majority; its /readyz fails. See Data integrity in docs/operating/integrity.md."
+          description: "Replace the server that differs from the majority; its /readyz fails. See Repair damaged data in docs/operating/recovery.md."
 
       - alert: SupnodeSnapshotInvalid
         expr: supnode_raft_snapshot_invalid > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot take a valid snapshot"
-          description: "The Raft log is growing and backups fail. See Invalid state in docs/operating/integrity.md."
+          description: "The Raft log is growing and backups fail. See Repair damaged data in docs/operating/recovery.md."
 
       - alert: SupnodeDiskStalled
         expr: supnode_raft_write_pending_seconds > 5

@@ -1,4 +1,4 @@
-// Command hello is the web app of docs/start/failover.md. It does not import supnode: it listens on
+// Command hello is the web app of docs/operating/outages.md. It does not import supnode: it listens on
 // $PORT and finishes its open requests on SIGTERM, which is all that a rolling deployment needs.
 package main
 

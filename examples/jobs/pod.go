@@ -32,7 +32,7 @@ const (
 // adminAddr is reachable only from inside the pod, as with kubectl exec, so the API needs no tokens.
 const adminAddr = "127.0.0.1:8101"
 
-// runPod runs one replica of the StatefulSet until it gets SIGTERM. docs/guides/kubernetes.md explains it.
+// runPod runs one replica of the StatefulSet until it gets SIGTERM. docs/guides/functions.md explains it.
 func runPod(current release) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

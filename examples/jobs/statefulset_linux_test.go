@@ -19,7 +19,7 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-// TestStatefulSet follows docs/guides/kubernetes.md in imitated pods.
+// TestStatefulSet follows docs/guides/functions.md in imitated pods.
 func TestStatefulSet(t *testing.T) {
 	machine.SkipUnlessRelease(t)
 	sandbox := harness.EnterSandbox(t)

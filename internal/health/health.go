@@ -1,8 +1,3 @@
-// Package health declares every kind of problem that a cluster can report, with its severity and remedy.
-//
-// The services of a node find the problems, and Node.Problems merges them into one list. supnode status, the
-// dashboard, the webhook and the metric supnode_problems only display that list. To add a kind, declare it in
-// kinds.go, give a service a finder for it, and run this package's tests with -update to rewrite the manual's table.
 package health
 
 import (

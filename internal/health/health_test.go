@@ -21,8 +21,10 @@ func read(t *testing.T, path string) string {
 }
 
 func TestManualListsEveryKind(t *testing.T) {
-	const manual = "../../docs/operating/monitoring.md"
-	table := "| Kind | Severity | Meaning | Remedy |\n|---|---|---|---|\n"
+	const manual = "../../docs/reference/problems.md"
+	table := "# Problems\n\nThis page is generated from the program. It lists each kind of problem that [`supnode status`](../operating/monitoring.md) reports.\n" +
+		"In the remedies, SUBJECT, APP and NODE stand for the affected child, its app and the node.\n\n" +
+		"| Kind | Severity | Meaning | Remedy |\n|---|---|---|---|\n"
 	for _, k := range kinds {
 		if first, _ := lookup(k.Name); first != k || k.Severity == "" || k.Title == "" || k.Meaning == "" || k.Remedy == "" {
 			t.Fatalf("%s is incomplete or declared twice", k.Name)
@@ -33,9 +35,7 @@ func TestManualListsEveryKind(t *testing.T) {
 		}
 		table += fmt.Sprintf("| `%s` | %s | %s | %s. |\n", k.Name, k.Severity, meaning, strings.ToUpper(k.Remedy[:1])+k.Remedy[1:])
 	}
-	before, rest, _ := strings.Cut(read(t, manual), "| Kind |")
-	_, after, _ := strings.Cut(rest, "\n\n")
-	expect.File(t, manual, before+table+"\n"+after)
+	expect.File(t, manual, table)
 }
 
 // Whatever Prometheus can alert on must reach the webhook too, and every kind must have an alert.

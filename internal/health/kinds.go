@@ -4,17 +4,17 @@ package health
 var (
 	PortClosed = declare(Kind{
 		Name: "port_closed", Severity: Warning, Cause: true, Title: "Server NODE accepts no new connections",
-		Meaning: "A server is running, but its node port [accepts no new connections](network.md#closed-ports).",
+		Meaning: "A server is running, but its node port [accepts no new connections](../operating/sizing.md#what-can-go-wrong).",
 		Remedy:  "open the node port in the firewall of NODE",
 	})
 	CannotDial = declare(Kind{
 		Name: "cannot_dial", Severity: Warning, Cause: true, Title: "Server NODE cannot open new connections",
-		Meaning: "A server is running, but [cannot connect to the other servers](network.md#closed-ports).",
+		Meaning: "A server is running, but [cannot connect to the other servers](../operating/sizing.md#what-can-go-wrong).",
 		Remedy:  "check the outgoing firewall rules, the open files and the connection tracking table of NODE",
 	})
 	LinkBlocked = declare(Kind{
 		Name: "link_blocked", Severity: Warning, Cause: true, Title: "A link to server NODE passes no new connections",
-		Meaning: "One server [cannot connect to another](network.md#closed-ports), and either can be the cause.",
+		Meaning: "One server [cannot connect to another](../operating/sizing.md#what-can-go-wrong), and either can be the cause.",
 		Remedy:  "check the firewalls of both servers",
 	})
 	NodeDown = declare(Kind{
@@ -42,7 +42,7 @@ var (
 	})
 	DiskFull = declare(Kind{
 		Name: "disk_full", Severity: Critical, Title: "The disk of NODE is full",
-		Meaning: "The disk of `data_dir` has less than an eighth of its [reserve](integrity.md#disk-usage), or a server cannot write its log.",
+		Meaning: "The disk of `data_dir` has less than an eighth of its [reserve](../operating/recovery.md#free-disk-space), or a server cannot write its log.",
 		Remedy:  "free some space", OwnRemedy: true,
 	})
 	DiskStalled = declare(Kind{
@@ -64,14 +64,14 @@ var (
 	})
 	ReplicasDiverged = declare(Kind{
 		Name: "replicas_diverged", Severity: Critical, Title: "The state of NODE differs from another server's",
-		Meaning: "The servers' [replicated states](integrity.md) differ.",
+		Meaning: "The servers' [replicated states](../operating/recovery.md#repair-damaged-data) differ.",
 		Remedy:  "replace the server that differs from the majority",
 		Alerts:  []string{"SupnodeReplicasDiverged"},
 	})
 	SnapshotInvalid = declare(Kind{
 		Name: "snapshot_invalid", Severity: Critical, Title: "NODE cannot take a valid snapshot",
 		Meaning: "A server's last snapshot would not load, so its Raft log keeps growing.",
-		Remedy:  `see "Invalid state" in docs/operating/integrity.md`,
+		Remedy:  `see "Repair damaged data" in docs/operating/recovery.md`,
 		Alerts:  []string{"SupnodeSnapshotInvalid"},
 	})
 	SecretsKey = declare(Kind{
@@ -101,7 +101,7 @@ var (
 	})
 	Disconnected = declare(Kind{
 		Name: "disconnected", Severity: Critical, Title: "SUBJECT is disconnected",
-		Meaning: "No replica of a child is ready, but one with [`on_disconnect: keep`](outages.md) may still run on a node that is" +
+		Meaning: "No replica of a child is ready, but one with [`on_disconnect: keep`](../operating/outages.md) may still run on a node that is" +
 			" down.",
 		Remedy: "bring back the node, or release it once its commands are dead", OwnRemedy: true,
 		Alerts: []string{"SupnodeChildrenDisconnected"},
@@ -120,7 +120,7 @@ var (
 	})
 	RouteFailing = declare(Kind{
 		Name: "route_failing", Severity: Critical, Title: "Route SUBJECT is failing",
-		Meaning: "A quarter of the [requests of a route](../guides/requests.md), summed over all nodes, have been failing for " +
+		Meaning: "A quarter of the [requests of a route](../guides/logs.md#find-out-why-requests-fail), summed over all nodes, have been failing for " +
 			"15 seconds, and at least ten have failed.",
 		Remedy: "see `supnode logs APP --access`",
 		Alerts: []string{"SupnodeRouteFailing"},
@@ -148,18 +148,18 @@ var (
 	})
 	MemoryLow = declare(Kind{
 		Name: "memory_low", Severity: Warning, Title: "NODE is short of memory",
-		Meaning: "For a minute, the commands of a node have used part of [its reserve](sizing.md#small-hosts).",
+		Meaning: "For a minute, the commands of a node have used part of [its reserve](../operating/sizing.md#small-hosts).",
 		Remedy:  "move a child to another node, or add memory", OwnRemedy: true,
 	})
 	Network = declare(Kind{
 		Name: "network", Severity: Warning, Title: "NODE reaches the servers too slowly",
-		Meaning: "Round trips to the servers are [too slow](network.md) for the lease, because of the network or a busy host.",
+		Meaning: "Round trips to the servers are [too slow](../operating/sizing.md#choose-a-lease) for the lease, because of the network or a busy host.",
 		Remedy:  "raise `lease_ttl`", OwnRemedy: true,
 	})
 	LeaseLapses = declare(Kind{
 		Name: "lease_lapses", Severity: Warning, Title: "NODE keeps losing its lease",
 		Meaning: "A node has lost its lease twice within 15 minutes, not counting changes of the leader unless the node was late. The warning names a cause if the node has measured one.",
-		Remedy:  "relieve [the host](sizing.md#small-hosts), or raise `lease_ttl`", OwnRemedy: true,
+		Remedy:  "relieve [the host](../operating/sizing.md#small-hosts), or raise `lease_ttl`", OwnRemedy: true,
 	})
 	Clocks = declare(Kind{
 		Name: "clocks", Severity: Warning, Title: "The clocks of the servers disagree",
@@ -173,12 +173,12 @@ var (
 	})
 	ContainerNetwork = declare(Kind{
 		Name: "container_network", Severity: Warning, Title: "Containers on NODE cannot reach other hosts",
-		Meaning: "A node's containers [cannot reach other hosts](../guides/names.md#firewalls).",
+		Meaning: "A node's containers [cannot reach other hosts](../guides/names.md#what-can-go-wrong).",
 		Remedy:  "repair the host's firewall rules", OwnRemedy: true,
 	})
 	SingleServer = declare(Kind{
 		Name: "single_server", Severity: Warning, Title: "The cluster has too few servers",
-		Meaning: "A cluster of three or more hosts has only [one or two servers](servers.md#add-servers), so the loss of a single server stops it.",
+		Meaning: "A cluster of three or more hosts has only [one or two servers](../operating/hosts.md#add-hosts), so the loss of a single server stops it.",
 		Remedy:  "make three hosts servers with `supnode init --ssh --server NAME=ADDR…`",
 	})
 	Memory = declare(Kind{
@@ -215,14 +215,14 @@ var (
 	})
 	ConnectionLimit = declare(Kind{
 		Name: "connection_limit", Severity: Warning, Title: "NODE has reached its limit of connections",
-		Meaning: "A node's proxy has reached its [limit of connections](../guides/publish.md#limits) within the last five minutes.",
+		Meaning: "A node's proxy has reached its [limit of connections](limits.md) within the last five minutes.",
 		Remedy:  "raise the limit of open files, or add nodes", OwnRemedy: true,
 	})
 	Certificate = declare(Kind{
 		Name: "certificate", Severity: Warning, Title: "A certificate of NODE expires",
 		Meaning: "A node's certificate, its admin certificate or its CA expires within 30 days. This becomes critical in the last " +
 			"seven days. A certificate that lasts at most 90 days is critical only once it has expired.",
-		Remedy:    "renew [the certificates](certificates.md#renew-the-certificates) with `supnode init --ssh`, or with the tool that issued them",
+		Remedy:    "renew [the certificates](../operating/certificates.md#renew-the-certificates) with `supnode init --ssh`, or with the tool that issued them",
 		OwnRemedy: true,
 		Alerts:    []string{"SupnodeCertificateExpires"},
 	})
@@ -234,18 +234,18 @@ var (
 	FilesDiffer = declare(Kind{
 		Name: "files_differ", Severity: Warning, Title: "The files of NODE differ from the leader's",
 		Meaning: "A node's CA file differs from the leader's, or its tokens file does while the cluster does not [store its " +
-			"tokens](tokens.md).",
+			"tokens](../operating/security.md#give-someone-access).",
 		Remedy: "copy the same file to every host", OwnRemedy: true,
 	})
 	Guardian = declare(Kind{
 		Name: "guardian", Severity: Warning, Title: "The guardian of NODE is outdated or has exited",
-		Meaning: "The guardian is not running, or has kept an earlier release across a [restart in place](restart.md).",
-		Remedy: "after an upgrade, the next reboot is [usually soon enough](upgrading.md#when-guardians-need-a-restart). " +
+		Meaning: "The guardian is not running, or has kept an earlier release across a [restart in place](../operating/hosts.md#change-a-nodes-configuration).",
+		Remedy: "after an upgrade, the next reboot is [usually soon enough](../operating/upgrading.md#when-guardians-need-a-restart). " +
 			"If the guardian has exited and does not return, restart the node's service", OwnRemedy: true,
 	})
 	Notification = declare(Kind{
 		Name: "notification", Severity: Warning, Title: "NODE cannot send notifications",
-		Meaning: "A server cannot post to the [webhook](notifications.md), or cannot request the heartbeat URL.",
+		Meaning: "A server cannot post to the [webhook](../operating/monitoring.md#get-notified), or cannot request the heartbeat URL.",
 		Remedy:  "check the receiver, or run `supnode notify set` again",
 	})
 )
@@ -260,7 +260,7 @@ var (
 	})
 	CrashLoop = declare(Kind{
 		Name: "crash_loop", Severity: Warning, Title: "SUBJECT is crashing",
-		Meaning: "A child has [crashed three times](#crash-loops) within ten minutes, and has not stayed up since.",
+		Meaning: "A child has crashed three times within ten minutes, and has not stayed up since.",
 		Remedy:  "see `supnode logs SUBJECT`",
 		Alerts:  []string{"SupnodeCrashLoop"},
 	})
@@ -287,7 +287,7 @@ var (
 	})
 	RouteFailed = declare(Kind{
 		Name: "route_failed", Severity: Warning, Title: "Route SUBJECT may still be failing",
-		Meaning: "The last ten or more [requests of a route](../guides/requests.md) all failed, and it has had none since. " +
+		Meaning: "The last ten or more [requests of a route](../guides/logs.md#find-out-why-requests-fail) all failed, and it has had none since. " +
 			"The warning ends when a request succeeds, when a replica is replaced, or after a day.",
 		Remedy: "send it a request, and see `supnode logs APP --access`",
 	})
@@ -317,18 +317,18 @@ var (
 	})
 	HandlerStuck = declare(Kind{
 		Name: "handler_stuck", Severity: Warning, Title: "A handler on NODE is stuck",
-		Meaning: "One [handler of an actor](../guides/observe-actors.md#fix-a-stuck-handler) has run for at least 30 seconds.",
+		Meaning: "One [handler of an actor](../guides/go-api.md#what-can-go-wrong) has run for at least 30 seconds.",
 		Remedy:  "restart the actor", OwnRemedy: true,
 	})
 	CheckpointQuota = declare(Kind{
 		Name: "checkpoint_quota", Severity: Warning, Title: "The checkpoints of SUBJECT are nearly full",
-		Meaning: "The [checkpoints](../guides/observe-actors.md#make-room-for-checkpoints) of an actor or of a supervisor use 80% " +
+		Meaning: "The [checkpoints](../guides/durable-actors.md#rules) of an actor or of a supervisor use 80% " +
 			"of their limit.",
 		Remedy: "keep less state", OwnRemedy: true,
 	})
 	RetainedKeys = declare(Kind{
 		Name: "retained_keys", Severity: Warning, Title: "Too much saved state is retained",
-		Meaning: "The [state of stopped supervisors and removed children](../reference/saved-state.md#retained-state), which is never " +
+		Meaning: "The [state of stopped supervisors and removed children](../guides/durable-actors.md#rules), which is never " +
 			"evicted, exceeds `retained_bytes` or belongs to more than 1,000 stopped supervisors.",
 		Remedy: "delete what you no longer need with `supnode rm`, or raise `retained_bytes`", OwnRemedy: true,
 	})
@@ -350,12 +350,12 @@ var (
 var (
 	BackupDamaged = declare(Kind{
 		Name: "backup_damaged", Severity: Critical, Title: "The backup repository is damaged",
-		Meaning: "The daily check has found that the [repository](../reference/backups.md#repair-a-damaged-repository) lacks data.",
+		Meaning: "The daily check has found that the [repository](../guides/backups.md#what-can-go-wrong) lacks data.",
 		Remedy:  "repair the storage, remove the broken snapshots with `restic forget`, and run `supnode backups run prune`",
 	})
 	BackupOverdue = declare(Kind{
 		Name: "backup_overdue", Severity: Critical, Title: "The backup of SUBJECT is overdue",
-		Meaning: "No [backup](../reference/backups.md#failures) of a volume or of the state has succeeded for too long.",
+		Meaning: "No [backup](../guides/backups.md#what-can-go-wrong) of a volume or of the state has succeeded for too long.",
 		Remedy:  "try `supnode backups run`", OwnRemedy: true,
 	})
 	BackupFailed = declare(Kind{

@@ -1,4 +1,3 @@
-// Package secret encrypts the values of secrets and masks them in output (docs/guides/secrets.md).
 package secret
 
 import (

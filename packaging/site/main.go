@@ -2,7 +2,7 @@
 //
 //	go run -C packaging ./site
 //
-// The pages are those that docs/README.md lists, in its order. The build fails if a link or an anchor is
+// The pages are those that docs/README.md lists, in its order, and the generated references. The build fails if a link or an anchor is
 // broken, or if a page would load anything from another host.
 package main
 

@@ -10,12 +10,16 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/supnode/supnode/packaging/generated"
 )
 
 const indexPage = "docs/README.md"
 
 var (
 	pageLink = regexp.MustCompile(`\[([^\]]+)\]\(([\w./-]+\.md)\)`)
+	// listsReferences matches the entry of the menu below which the generated pages appear.
+	listsReferences = regexp.MustCompile(`(?m)^- .*\(reference/cli\.md\)\n`)
 	// codeOrLink also matches code, so that nothing in it is taken for a link.
 	codeOrLink = regexp.MustCompile("(?s)```.*?```|`[^`]*`|!?\\[((?:`[^`]*`|[^\\[\\]`])+)\\]\\(([\\w./-]+)(#[\\w-]+)?\\)")
 )
@@ -27,7 +31,20 @@ func writeSources(repository fs.FS, dir string) error {
 		return err
 	}
 	summary, pages := summarize(string(index))
-	files := map[string]string{"SUMMARY.md": summary}
+	files := map[string]string{}
+	if row := listsReferences.FindString(summary); row != "" {
+		references, err := generated.Pages()
+		if err != nil {
+			return err
+		}
+		rows := row
+		for _, page := range references {
+			files[page.Path] = page.Text
+			rows += fmt.Sprintf("  - [%s](%s)\n", page.Title, page.Path)
+		}
+		summary = strings.Replace(summary, row, rows, 1)
+	}
+	files["SUMMARY.md"] = summary
 	for _, page := range pages {
 		text, err := fs.ReadFile(repository, page)
 		if err != nil {

@@ -36,7 +36,7 @@ func replaceIn(t *testing.T, file, pattern, with string) {
 func documentedSetup(t *testing.T) string {
 	page, err := os.ReadFile("../../docs/operating/monitoring.md")
 	expect.NoError(t, err)
-	block := regexp.MustCompile("(?s)```sh\n(supnode token new .*?)```").FindSubmatch(page)
+	block := regexp.MustCompile("(?s)```sh\n(supnode token create .*?)```").FindSubmatch(page)
 	if block == nil {
 		t.Fatal("monitoring.md does not create a token")
 	}
@@ -61,9 +61,6 @@ func TestPrometheusReportsAnOutageInAClusterFromInit(t *testing.T) {
 	})
 
 	sh.Run(fmt.Sprintf("supnode init n1=%s n2=%s; mkdir prometheus", n1.RPC, n2.RPC))
-	sh.Write("setup", strings.NewReplacer("/usr/share/doc/supnode", docs, "/etc/prometheus", "prometheus").Replace(documentedSetup(t)))
-	sh.Run(`PATH=${BINARY%/*}:$PATH bash -e setup`)
-	sh.Run("cp cluster/tokens.yaml cluster/n1; cp cluster/tokens.yaml cluster/n2")
 	for _, name := range c.Names() {
 		n := c.Node(name)
 		n.File = filepath.Join(dir, "cluster", name, "supnode.yaml")
@@ -73,6 +70,8 @@ func TestPrometheusReportsAnOutageInAClusterFromInit(t *testing.T) {
 		defer c.Terminate(name)
 	}
 	sh.Await(`test "$(supnode nodes list | grep -cw up)" = 2`)
+	sh.Write("setup", strings.NewReplacer("/usr/share/doc/supnode", docs, "/etc/prometheus", "prometheus").Replace(documentedSetup(t)))
+	sh.Run(`PATH=${BINARY%/*}:$PATH bash -e setup`)
 
 	config := filepath.Join(dir, "prometheus", "prometheus.yml")
 	replaceIn(t, config, `targets: \[.*\]`, "targets: ["+strings.Join(admins, ", ")+"]")

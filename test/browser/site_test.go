@@ -58,14 +58,14 @@ func TestSiteNavigatesAndSearches(t *testing.T) {
 				click("#mdbook-sidebar-toggle")
 			}
 			b.until("the menu is open", `document.querySelector("#mdbook-sidebar").getBoundingClientRect().left === 0`)
-			click(`#mdbook-sidebar a[href$="faq.html"]`)
-			arrive("frequently-asked-questions")
+			click(`#mdbook-sidebar a[href$="reference/commands.html"]`)
+			arrive("commands-and-flags")
 
 			click("#mdbook-search-toggle")
 			b.until("the search is ready", `document.activeElement.id === "mdbook-searchbar" && !document.querySelector(".searching")`)
 			b.keys("cloudflare")
 			b.sees("#mdbook-searchresults", "Run behind Cloudflare")
-			click(`#mdbook-searchresults a[href*="guides/cdn.html"]`)
+			click(`#mdbook-searchresults a[href*="guides/https.html#run-behind"]`)
 			arrive("run-behind-cloudflare-or-another-cdn")
 		})
 	}

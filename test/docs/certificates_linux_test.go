@@ -20,8 +20,7 @@ func aging(t *testing.T) step {
 // Every block of the page runs verbatim on one cluster, whose nodes never restart.
 func TestCertificatesPage(t *testing.T) {
 	t.Parallel()
-	const path = "../../docs/operating/certificates.md"
-	runSteps(t, path, build(t), append([]step{freshHosts(t), aging(t)}, pageSteps(t, path)...))
+	runSteps(t, renewal.path(), build(t), append([]step{freshHosts(t), aging(t)}, renewal.steps(t)...))
 }
 
 func TestRenewalMeetsObstacles(t *testing.T) {
@@ -41,7 +40,7 @@ func TestAgedClusterKeepsServing(t *testing.T) {
 	if exec.Command("/usr/bin/python3", "-c", "import psycopg2").Run() != nil {
 		t.Skip("python3-psycopg2 is not installed")
 	}
-	deploy := pageSteps(t, tutorial)
+	deploy := tutorial.steps(t)
 	order := slices.IndexFunc(deploy, func(s step) bool { return strings.Contains(s.run, "-X POST") })
 	if order < 0 {
 		t.Fatal("the tutorial places no order")

@@ -75,7 +75,7 @@ func TestComingFromWithRealPrograms(t *testing.T) {
 	for _, name := range []string{"procfile", "php", "lines", "launchers"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			runGuideScript(t, withExamples(t, read(t, "testdata/coming-from/"+name+".sh"), blocks, map[int]bool{}))
+			runGuideScript(t, withExamples(t, read(t, "testdata/coming-from/"+name+".sh"), blocks, map[string]bool{}))
 		})
 	}
 }

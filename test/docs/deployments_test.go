@@ -13,7 +13,7 @@ import (
 // stub for arping.
 func TestFloatingAddress(t *testing.T) {
 	t.Parallel()
-	page := read(t, filepath.Join("..", "..", "docs", "guides", "publish.md"))
+	page := read(t, filepath.Join("..", "..", "docs", "guides", "names.md"))
 	_, recipe, _ := strings.Cut(page, "## A floating IP address")
 	dir := t.TempDir()
 	for name, text := range map[string]string{

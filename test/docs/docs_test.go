@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -29,10 +28,10 @@ const pageTimeout = 12 * time.Minute
 func TestDocumentedCommandsWork(t *testing.T) {
 	t.Parallel()
 	bin := build(t)
-	for _, page := range verbatimPages {
-		t.Run(page, func(t *testing.T) {
+	for _, p := range localParts {
+		t.Run(p.page, func(t *testing.T) {
 			t.Parallel()
-			runPage(t, filepath.Join("..", "..", "docs", page), bin)
+			runPart(t, p, bin)
 		})
 	}
 }
@@ -62,38 +61,34 @@ func shell(t *testing.T, bin, dir, script string) (printed string, err error) {
 	return string(out), errors.Join(err, ctx.Err())
 }
 
-// runPage runs a page in an empty directory, after starting the single node if it refers to that.
-func runPage(t *testing.T, path, bin string) {
-	all := pageSteps(t, path)
-	if strings.Contains(read(t, path), "getting-started.md#start-a-single-node)") {
+// runPart runs a part in an empty directory, after starting the single node if it refers to that.
+func runPart(t *testing.T, p part, bin string) {
+	all := p.steps(t)
+	if strings.Contains(p.text(t), "getting-started.md#start-a-single-node)") {
 		for i := range all {
 			// The children of these pages are shells that print something and then exit or become sleep.
 			all[i].run = strings.ReplaceAll(all[i].run, "\nsupnode logs ", "\nawait \"! pgrep -x 'sh|dash'\"; supnode logs ")
 		}
-		const start = "../../docs/start/getting-started.md"
-		before, _, _ := strings.Cut(read(t, start), "## Start a single node")
-		all = append(slices.DeleteFunc(pageSteps(t, start), func(s step) bool { return s.line < strings.Count(before, "\n") }), all...)
+		all = append(part{page: "start/getting-started.md", from: "Start a single node", actions: "single-node"}.steps(t), all...)
 	}
 	for i := range all { // keep leases from expiring on a busy machine
 		all[i].run = strings.Replace(all[i].run, "\ncluster:\n", "\ncluster:\n  lease_ttl: "+machine.Lease.String()+"\n", 1)
 	}
-	runSteps(t, path, bin, all)
+	runSteps(t, p.path(), bin, all)
 }
 
-// pageSteps returns the steps of a page with its actions, if it has any.
-func pageSteps(t *testing.T, path string) []step {
+// steps returns the steps of a part with its actions, if it has any.
+func (p part) steps(t *testing.T) []step {
 	t.Helper()
-	page := read(t, path)
-	all := steps(page)
+	text := p.text(t)
+	all := steps(text)
 	for i := range all {
-		all[i].path = path
+		all[i].path = p.path()
 	}
-	actions, err := os.ReadFile("testdata/pages/" + strings.TrimSuffix(filepath.Base(path), ".md") + ".sh")
-	if err == nil {
-		err = addActions(all, page, string(actions))
-	}
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		t.Fatal(err)
+	if p.actions != "" {
+		if err := addActions(all, text, read(t, "testdata/pages/"+p.actions+".sh")); err != nil {
+			t.Fatal(err)
+		}
 	}
 	return all
 }

@@ -15,12 +15,12 @@ import (
 )
 
 // generatedPages are checked by the tests that write them.
-var generatedPages = []string{"commands.md", "config.md", "http.md", "manifest.md", "metrics.md"}
+var generatedPages = []string{"config.md", "manifest.md", "metrics.md"}
 
 // manual returns the README and the pages that are written by hand, by path.
 func manual(t *testing.T) map[string]string {
 	pages := map[string]string{}
-	for _, pattern := range []string{"README.md", "docs/faq.md", "docs/start/*.md", "docs/guides/*.md", "docs/operating/*.md", "docs/reference/*.md"} {
+	for _, pattern := range []string{"README.md", "docs/start/*.md", "docs/guides/*.md", "docs/operating/*.md", "docs/reference/*.md"} {
 		paths, _ := filepath.Glob("../../" + pattern)
 		if len(paths) == 0 {
 			t.Fatalf("no page matches %s", pattern)
@@ -157,12 +157,10 @@ func checkManifest(t *testing.T, manifest string) {
 	}
 }
 
-const tutorial = "../../docs/start/tutorial.md"
-
 // The README's five commands are an excerpt of the tutorial, so TestTutorial covers them.
 func TestReadmeClusterMatchesTutorial(t *testing.T) {
 	t.Parallel()
-	page := read(t, tutorial)
+	page := tutorial.text(t)
 	_, section, _ := strings.Cut(read(t, "../../README.md"), "## Deploy an app in five commands")
 	if manifest := first(section, "yaml"); manifest != first(page, "yaml") {
 		t.Errorf("the README's manifest differs from the tutorial's:\n%s", manifest)

@@ -57,7 +57,7 @@ func TestFencingRecipeOutlastsFrozenOwner(t *testing.T) {
 	defer cancel()
 	_, err := db.Exec("CREATE TABLE jobs (name text, token bigint); INSERT INTO jobs VALUES ('sync', 0)")
 	expect.NoError(t, err)
-	recipe := regexp.MustCompile("ExecContext\\(ctx, `(.*)`").FindAllStringSubmatch(read(t, "../../docs/guides/go-api.md"), -1)
+	recipe := regexp.MustCompile("ExecContext\\(ctx, `(.*)`").FindAllStringSubmatch(read(t, "../../docs/guides/functions.md"), -1)
 	claim := func(token string, wantRows int64) *sql.Tx {
 		tx, err := db.BeginTx(t.Context(), nil)
 		expect.NoError(t, err)

@@ -27,18 +27,17 @@ func TestEveryCommandFieldIsDocumented(t *testing.T) {
 	}
 }
 
-// docs/internals/supervision.md must describe every event.
+// docs/reference/events.md must describe every event.
 func TestEachEventIsDescribed(t *testing.T) {
 	t.Parallel()
-	_, table, ok := strings.Cut(read(t, filepath.Join("..", "..", "docs", "internals", "supervision.md")), "\n## Events\n")
-	table, _, _ = strings.Cut(table, "\n## ")
+	table := read(t, "../../docs/reference/events.md")
 	types := regexp.MustCompile(`EventType = "(\w+)"`).FindAllStringSubmatch(read(t, filepath.Join("..", "..", "supervisor", "views.go")), -1)
-	if !ok || len(types) == 0 {
-		t.Fatalf("a table: %t, events: %v", ok, types)
+	if len(types) == 0 {
+		t.Fatal("found no types of events")
 	}
 	for _, e := range types {
 		if !regexp.MustCompile("(?m)^\\| [^|]*`" + e[1] + "`[^|]* \\| .").MatchString(table) {
-			t.Errorf("docs/internals/supervision.md does not mention the event %s", e[1])
+			t.Errorf("docs/reference/events.md does not mention the event %s", e[1])
 		}
 	}
 }

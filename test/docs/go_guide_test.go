@@ -46,9 +46,10 @@ func TestFunctionsGuideQuotesItsExample(t *testing.T) {
 	for _, file := range []string{"main.go", "functions.go", "releases.go", "main_test.go"} {
 		source += unindented(read(t, "../../examples/jobs/"+file))
 	}
-	for _, block := range codeBlock.FindAllStringSubmatch(read(t, "../../docs/guides/functions.md"), -1) {
-		if !strings.Contains(source, unindented(block[2])) {
-			t.Errorf("examples/jobs lacks:\n%s", block[2])
+	blocks := codeBlock.FindAllStringSubmatch(read(t, "../../docs/guides/functions.md"), -1)
+	for text, test := range otherExamples["functions.md"] {
+		if block := blocks[blockWith(t, blocks, text)][2]; test == t.Name() && !strings.Contains(source, unindented(block)) {
+			t.Errorf("examples/jobs lacks:\n%s", block)
 		}
 	}
 }

@@ -1,9 +1,8 @@
 package docs
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -11,12 +10,46 @@ import (
 	"testing"
 )
 
-// verbatimPages run as they are written, with the actions in testdata/pages.
-var verbatimPages = []string{"start/getting-started.md", "guides/files.md", "guides/schedules.md", "guides/secrets.md", "guides/deployments.md",
-	"guides/http-api.md", "guides/restarts.md"}
+// localParts run as they are written, on one machine.
+var localParts = []part{
+	{page: "start/getting-started.md", to: "Start a single node", actions: "getting-started"},
+	{page: "guides/restarts.md", actions: "restarts"},
+	{page: "guides/exec.md", from: "Deliver configuration files", to: "Deploy Go, Python, Node.js or nginx"},
+	{page: "guides/schedules.md", actions: "schedules"},
+	{page: "guides/secrets.md"},
+	{page: "guides/deployments.md", actions: "deployments"},
+	{page: "reference/cli.md", from: "Call the HTTP API"},
+}
 
-// afterTutorial lists the guides that continue with the tutorial's cluster.
-var afterTutorial = []string{"ci.md", "remove.md"}
+// These parts run as they are written too, but need more programs or hosts.
+var (
+	tutorial    = part{page: "start/tutorial.md", actions: "tutorial"}
+	recipes     = part{page: "guides/exec.md", from: "Deploy Go, Python, Node.js or nginx"}
+	fromCI      = part{page: "guides/ci.md", to: "Run staging beside production", actions: "ci"}
+	password    = part{page: "guides/https.md", from: "Add a password or other middleware", to: "Show a maintenance page", actions: "password"}
+	removal     = part{page: "operating/hosts.md", from: "Remove an app", actions: "remove"}
+	growth      = part{page: "operating/hosts.md", from: "Add hosts", to: "Change the address of a host", actions: "growth"}
+	outage      = part{page: "operating/outages.md", from: "Try an outage", to: "Inspect a cluster that has no leader", actions: "outage"}
+	quorumLoss  = part{page: "operating/recovery.md", from: "Recover from quorum loss", to: "Rebuild a cluster from its backups", actions: "quorum-loss"}
+	freeSpace   = part{page: "operating/recovery.md", from: "Free disk space", actions: "free-space"}
+	networks    = part{page: "operating/sizing.md", from: "IPv6, VPNs and NAT"}
+	renewal     = part{page: "operating/certificates.md", actions: "certificates"}
+	verbatimAll = append([]part{tutorial, recipes, fromCI, password, removal, growth, outage, quorumLoss, freeSpace, networks, renewal}, localParts...)
+)
+
+// scriptParts says where the examples of a script in testdata/guides begin, unless that is the top of
+// the guide with its name.
+var scriptParts = map[string]part{
+	"bundles":          {page: "guides/exec.md", from: "Deliver a program"},
+	"cdn":              {page: "guides/https.md", from: "Run behind Cloudflare or another CDN"},
+	"forward":          {page: "guides/console.md", from: "Forward a port to your machine"},
+	"log-shipping":     {page: "guides/logs.md", from: "Ship logs to a collector"},
+	"maintenance-page": {page: "guides/https.md", from: "Show a maintenance page"},
+	"publish":          {page: "guides/names.md", from: "Publish a port"},
+	"staging":          {page: "guides/ci.md", from: "Run staging beside production"},
+	"trees":            {page: "guides/placement.md", from: "Restart related children together"},
+	"troubleshooting":  {page: "operating/troubleshooting.md"},
+}
 
 // otherExamples lists the blocks that neither run verbatim nor are used by their guide's script. It
 // identifies each by a part of its text, and gives the test that runs it or the reason that none can.
@@ -51,32 +84,9 @@ var otherExamples = map[string]map[string]string{
 		"backups history":  "TestVolumesAreRestoredWithEachMethod, with the time of its own backup",
 		"Type yes":         "shows times and sizes that differ in each run",
 	},
-	"postgres-upgrade.md": {
-		"pg_dumpall":    "TestEachPostgresVersionIsRestored",
-		"supnode apply": "TestEachPostgresVersionIsRestored",
-		"backups run":   "TestEachPostgresVersionIsRestored",
-	},
 	"deployments.md": {
 		"manage.py, migrate": "TestGuideMigratesDjango",
 		"manage.py migrate":  "TestGuideMigratesDjango",
-	},
-	"observe-actors.md": {"type tracer": "TestOneTraceCrossesNodes"},
-	"names.md": {
-		"name: shop":       "TestContainerExamples",
-		"ip_nonlocal_bind": "TestAppsShareADatabaseAtTheBridge",
-		"allow:":           "TestAppsShareADatabaseAtTheBridge",
-		"name: shared":     "TestAppsShareADatabaseAtTheBridge",
-	},
-	"standby.md": {
-		"name: shop":          "TestStandbyTakesOverFromLostPrimary",
-		"pg_hba.conf":         "TestStandbyTakesOverFromLostPrimary",
-		"- id: standby":       "TestStandbyTakesOverFromLostPrimary",
-		"pg_stat_replication": "TestStandbyTakesOverFromLostPrimary",
-		"nodes release":       "TestStandbyTakesOverFromLostPrimary",
-		"n1 released":         "TestStandbyTakesOverFromLostPrimary",
-		"pg_promote":          "TestStandbyTakesOverFromLostPrimary",
-		"volumes rm":          "TestStandbyTakesOverFromLostPrimary",
-		"pg_is_in_recovery":   "TestStandbyTakesOverFromLostPrimary",
 	},
 	"compose.md": {
 		"docker compose stop": "TestComposeProjectOnThreeHosts",
@@ -90,40 +100,7 @@ var otherExamples = map[string]map[string]string{
 		"apt-get install": "TestHostsOverSSH",
 		"containers:":     "TestHostsOverSSH",
 	},
-	"functions.md": {
-		"UntilKilled":  "TestFunctionsGuideQuotesItsExample",
-		"monitored :=": "TestFunctionsGuideQuotesItsExample",
-		"ScheduledAt":  "TestFunctionsGuideQuotesItsExample",
-		"Rebalance":    "TestFunctionsGuideQuotesItsExample",
-		"VirtualTime":  "TestFunctionsGuideQuotesItsExample",
-	},
-	"go-api.md": {"func main()": "TestGoGuideOpensWithTheCounter", "WARN Ensure": "TestEnsureWarnsOnceOfIgnoredOptions",
-		"var slots": "the goal goroutines of the benchmark measures this bound", "SetLeaseTTL": "TestGuideRaisesTheLeaseOfALocalNode",
-		"OnCall(account": "TestGuideRetriesAfterAnUnknownOutcome", "payUntilAnswered": "TestGuideRetriesAfterAnUnknownOutcome",
-		"OnCast(gateway": "TestGuideReachesTheProcessThatHoldsASocket", "PerNode": "TestGuideReachesTheProcessThatHoldsASocket"},
-	"kubernetes.md": {
-		"docker build":    "needs a registry; TestStatefulSet builds the same program",
-		"tls init":        "TestStatefulSet",
-		"kubectl apply":   "TestAPIServerAcceptsTheManifests",
-		"/jobs ps":        "TestStatefulSet",
-		"/jobs deploy":    "TestStatefulSet",
-		"nodes rebalance": "TestStatefulSet",
-		"servers replace": "TestStatefulSet",
-	},
-	"local-node.md": {
-		"node.Adopt": "TestLocalNodeOpensCopyWithoutAdoptingIt",
-	},
 	"https.md": {"proxy_protocol: [": "needs a balancer; TestYAMLExamplesAreValid checks its keys, and package httpproxy tests the protocol"},
-	"publish.md": {
-		"renew()":         "TestFloatingAddress",
-		"name: edge":      "TestFloatingAddress",
-		"shop-containers": "TestPrometheusReachesEachPrivateReplica",
-	},
-	"requests.md": {
-		"$ supnode status": "TestFailingRouteIsInStatusAndTheAccessLog",
-		"$ supnode logs":   "TestFailingRouteIsInStatusAndTheAccessLog",
-		"sum by (route)":   "are queries for the reader's Prometheus",
-	},
 	"workers.md": {
 		"bin/sidekiq": "TestGuideWorkersLoseNoJob",
 		"bin/celery":  "TestGuideWorkersLoseNoJob",
@@ -132,9 +109,63 @@ var otherExamples = map[string]map[string]string{
 		"is drained":  "TestOperations",
 	},
 	"volumes.md": {"LAST USED": "shows times and sizes that differ in each run", "name: shop": "TestContainerExamples"},
+	"postgres.md": {
+		"name: shop":          "TestStandbyTakesOverFromLostPrimary",
+		"pg_hba.conf":         "TestStandbyTakesOverFromLostPrimary",
+		"- id: standby":       "TestStandbyTakesOverFromLostPrimary",
+		"pg_stat_replication": "TestStandbyTakesOverFromLostPrimary",
+		"nodes release":       "TestStandbyTakesOverFromLostPrimary",
+		"n1 released":         "TestStandbyTakesOverFromLostPrimary",
+		"pg_promote":          "TestStandbyTakesOverFromLostPrimary",
+		"volumes rm":          "TestStandbyTakesOverFromLostPrimary",
+		"pg_is_in_recovery":   "TestStandbyTakesOverFromLostPrimary",
+		"pg_dumpall":          "TestEachPostgresVersionIsRestored",
+		"apply --new-volumes": "TestEachPostgresVersionIsRestored",
+		"backups run":         "TestEachPostgresVersionIsRestored",
+	},
+	"names.md": {
+		"name: shop":       "TestContainerExamples",
+		"ip_nonlocal_bind": "TestAppsShareADatabaseAtTheBridge",
+		"allow:":           "TestAppsShareADatabaseAtTheBridge",
+		"name: shared":     "TestAppsShareADatabaseAtTheBridge",
+		"renew()":          "TestFloatingAddress",
+		"name: edge":       "TestFloatingAddress",
+		"shop-containers":  "TestPrometheusReachesEachPrivateReplica",
+	},
+	"logs.md": {
+		"$ supnode status": "TestFailingRouteIsInStatusAndTheAccessLog",
+		"$ supnode logs":   "TestFailingRouteIsInStatusAndTheAccessLog",
+		"sum by (route)":   "are queries for the reader's Prometheus",
+	},
+	"go-api.md": {
+		"func main()":      "TestGoGuideOpensWithTheCounter",
+		"WARN Ensure":      "TestEnsureWarnsOnceOfIgnoredOptions",
+		"OnCall(account":   "TestGuideRetriesAfterAnUnknownOutcome",
+		"payUntilAnswered": "TestGuideRetriesAfterAnUnknownOutcome",
+		"OnCast(gateway":   "TestGuideReachesTheProcessThatHoldsASocket",
+		"PerNode":          "TestGuideReachesTheProcessThatHoldsASocket",
+		"type tracer":      "TestOneTraceCrossesNodes",
+		"node.Adopt":       "TestLocalNodeOpensCopyWithoutAdoptingIt",
+	},
+	"functions.md": {
+		"UntilKilled":     "TestFunctionsGuideQuotesItsExample",
+		"monitored :=":    "TestFunctionsGuideQuotesItsExample",
+		"ScheduledAt":     "TestFunctionsGuideQuotesItsExample",
+		"Rebalance":       "TestFunctionsGuideQuotesItsExample",
+		"VirtualTime":     "TestFunctionsGuideQuotesItsExample",
+		"var slots":       "the goal goroutines of the benchmark measures this bound",
+		"SetLeaseTTL":     "TestGuideRaisesTheLeaseOfALocalNode",
+		"docker build":    "needs a registry; TestStatefulSet builds the same program",
+		"tls init":        "TestStatefulSet",
+		"kubectl apply":   "TestAPIServerAcceptsTheManifests",
+		"/jobs ps":        "TestStatefulSet",
+		"/jobs deploy":    "TestStatefulSet",
+		"nodes rebalance": "TestStatefulSet",
+		"servers replace": "TestStatefulSet",
+	},
 }
 
-// In a guide's script, `example 'TEXT'` prints the first block of the guide that contains TEXT.
+// In a guide's script, `example 'TEXT'` prints the first block of its part that contains TEXT.
 var exampleCall = regexp.MustCompile(`\bexample '([^']+)'`)
 
 // `shows 'TEXT'` runs that block, and compares what it prints with the output block that follows it.
@@ -151,9 +182,9 @@ func blockWith(t *testing.T, blocks [][]string, text string) int {
 }
 
 // withExamples replaces the calls of example and shows in a script, and marks their blocks as covered.
-func withExamples(t *testing.T, script string, blocks [][]string, covered map[int]bool) string {
+func withExamples(t *testing.T, script string, blocks [][]string, covered map[string]bool) string {
 	quoted := func(i int) string {
-		covered[i] = true
+		covered[blocks[i][2]] = true
 		return "'" + strings.ReplaceAll(blocks[i][2], "'", `'\''`) + "'"
 	}
 	script = exampleCall.ReplaceAllStringFunc(script, func(call string) string {
@@ -168,46 +199,46 @@ func withExamples(t *testing.T, script string, blocks [][]string, covered map[in
 	})
 }
 
-// guidePaths returns the paths of the guides, the README and the troubleshooting page.
-func guidePaths(t *testing.T) []string {
-	pages, err := filepath.Glob("../../docs/guides/*.md")
-	if len(pages) == 0 {
-		t.Fatalf("found no guides: %v", err)
+// guideScripts returns the scripts in testdata/guides with their examples, by name. It marks the blocks
+// that they use as covered.
+func guideScripts(t *testing.T, covered map[string]bool) map[string]string {
+	paths, err := filepath.Glob("testdata/guides/*.sh")
+	if len(paths) == 0 {
+		t.Fatalf("found no scripts: %v", err)
 	}
-	return append(pages, "../../README.md", "../../docs/operating/troubleshooting.md")
+	scripts := map[string]string{}
+	for _, path := range paths {
+		name := strings.TrimSuffix(filepath.Base(path), ".sh")
+		p := cmp.Or(scriptParts[name], part{page: "guides/" + name + ".md"})
+		scripts[name] = withExamples(t, read(t, path), codeBlock.FindAllStringSubmatch(p.text(t), -1), covered)
+	}
+	return scripts
 }
 
-// guideScript returns the script in testdata/guides that has the name of a page, or "", and the blocks
-// of the page that it uses.
-func guideScript(t *testing.T, path string, blocks [][]string) (script string, covered map[int]bool) {
-	story, err := os.ReadFile("testdata/guides/" + strings.TrimSuffix(filepath.Base(path), ".md") + ".sh")
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		t.Fatal(err)
-	}
-	covered = map[int]bool{}
-	return withExamples(t, string(story), blocks, covered), covered
-}
-
-// Every block of the README and the guides runs verbatim (runPage), is used by the page's script, or is
-// listed in otherExamples.
+// Every block of the README and the guides runs verbatim, is used by a script, or is listed in otherExamples.
 func TestEveryGuideExampleHasATest(t *testing.T) {
-	tests := testNames(t)
-	for _, path := range guidePaths(t) {
-		name := filepath.Base(path)
-		t.Run(name, func(t *testing.T) {
-			page := read(t, path)
-			blocks := codeBlock.FindAllStringSubmatch(page, -1)
-			_, covered := guideScript(t, path, blocks)
-			for text, reason := range otherExamples[name] {
-				covered[blockWith(t, blocks, text)] = true
+	tests, covered := testNames(t), map[string]bool{}
+	guideScripts(t, covered)
+	for _, p := range verbatimAll {
+		text := p.text(t)
+		for _, block := range codeBlock.FindAllStringSubmatch(text, -1) {
+			if before, _, _ := strings.Cut(text, block[0]); block[1] == "sh" || block[1] == "output" || savedAs.MatchString(before) {
+				covered[block[2]] = true
+			}
+		}
+	}
+	guides, _ := filepath.Glob("../../docs/guides/*.md")
+	for _, path := range append(guides, "../../README.md", "../../docs/operating/troubleshooting.md") {
+		t.Run(filepath.Base(path), func(t *testing.T) {
+			blocks := codeBlock.FindAllStringSubmatch(read(t, path), -1)
+			for text, reason := range otherExamples[filepath.Base(path)] {
+				covered[blocks[blockWith(t, blocks, text)][2]] = true
 				if test := regexp.MustCompile(`Test\w+`).FindString(reason); test != "" && !slices.Contains(tests, test) {
 					t.Errorf("there is no test %s", test)
 				}
 			}
-			verbatim := name == "recipes.md" || name == "one-host.md" || slices.Contains(afterTutorial, name) || slices.Contains(verbatimPages, "guides/"+name)
-			for i, block := range blocks {
-				before, _, _ := strings.Cut(page, block[0])
-				if !covered[i] && !(verbatim && (block[1] == "sh" || block[1] == "output" || savedAs.MatchString(before))) {
+			for _, block := range blocks {
+				if !covered[block[2]] {
 					t.Errorf("no test runs this example:\n%s", block[2])
 				}
 			}

@@ -13,12 +13,8 @@ import (
 // The scripts in testdata/guides run the examples of their pages, and supply the reader's programs.
 func TestGuideExamples(t *testing.T) {
 	t.Parallel()
-	for _, path := range guidePaths(t) {
-		script, _ := guideScript(t, path, codeBlock.FindAllStringSubmatch(read(t, path), -1))
-		if script == "" {
-			continue
-		}
-		t.Run(filepath.Base(path), func(t *testing.T) {
+	for name, script := range guideScripts(t, map[string]bool{}) {
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			runGuideScript(t, script)
 		})

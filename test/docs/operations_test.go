@@ -14,17 +14,20 @@ import (
 // packaging/check, members.sh and ssh.sh run the commands that need systemd.
 func TestOperations(t *testing.T) {
 	t.Parallel()
-	operating := func(name string) string { return read(t, filepath.Join("..", "..", "docs", "operating", name+".md")) }
-	var page string
-	for _, name := range []string{"servers", "maintenance", "recovery", "integrity", "monitoring"} {
-		page += operating(name)
+	// Other tests run the remaining parts of these pages.
+	withOutput := []part{
+		{page: "operating/hosts.md", to: growth.from},
+		{page: "operating/hosts.md", from: growth.to, to: removal.from},
+		{page: "operating/recovery.md", from: "Save and restore a snapshot", to: freeSpace.from},
 	}
-	upgrade, _, _ := strings.Cut(operating("upgrading"), "\n## ")
-	page += upgrade
-	page += sectionOf(t, operating("troubleshooting"), "A host or a disk has failed")
-	page += sectionOf(t, operating("lost-host"), "Set up the new host") // test/e2e runs the sections before it
-	// The remedies in the generated table of problems are templates. TestCommandLinesAreValid checks them.
-	page = regexp.MustCompile(`(?m)^\| \S+ \| (critical|warning) \|.*$`).ReplaceAllString(page, "")
+	page := ""
+	for _, p := range append(withOutput,
+		part{page: "operating/recovery.md", from: "Repair damaged data"},
+		part{page: "operating/monitoring.md", to: "Get notified"},
+		part{page: "operating/upgrading.md", to: "When guardians need a restart"},
+	) {
+		page += p.text(t)
+	}
 	story := read(t, filepath.Join("testdata", "operations.sh"))
 	install := read(t, filepath.Join("..", "..", "packaging", "check")) + read(t, "testdata/members.sh") + read(t, "testdata/ssh.sh")
 	run := map[string]bool{}
@@ -33,7 +36,7 @@ func TestOperations(t *testing.T) {
 		run[strings.ReplaceAll(command, "$h", "n2")] = true
 	}
 	of := commandsOf(page)
-	if len(of) < 40 {
+	if len(of) < 15 {
 		t.Fatalf("only %d commands are found on the page: %q", len(of), of)
 	}
 	for _, command := range of {
@@ -47,25 +50,14 @@ func TestOperations(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, printed)
 	}
-	for _, name := range []string{"servers", "maintenance", "recovery"} {
-		for _, s := range steps(operating(name)) {
+	for _, p := range withOutput {
+		for _, s := range p.steps(t) {
 			anywhere := slices.Compact(slices.Concat([]string{"…"}, s.expect, []string{"…"}))
 			if !fits(anywhere, strings.Split(printed, "\n")) {
-				t.Errorf("%s.md:%d: no command printed\n%s", name, s.line, strings.Join(s.expect, "\n"))
+				t.Errorf("%s:%d: no command printed\n%s", p.page, s.line, strings.Join(s.expect, "\n"))
 			}
 		}
 	}
-}
-
-// sectionOf returns the text under a second-level heading.
-func sectionOf(t *testing.T, page, heading string) string {
-	t.Helper()
-	_, rest, ok := strings.Cut(page, "\n## "+heading+"\n")
-	if !ok {
-		t.Fatalf("there is no section %q", heading)
-	}
-	text, _, _ := strings.Cut(rest, "\n## ")
-	return text
 }
 
 // commandsOf returns the commands in a page's code spans and blocks. It omits `supnode start`,

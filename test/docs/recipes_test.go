@@ -4,7 +4,6 @@ package docs
 
 import (
 	"os/exec"
-	"path/filepath"
 	"testing"
 
 	"github.com/supnode/supnode/test/machine"
@@ -18,5 +17,5 @@ func TestRecipes(t *testing.T) {
 		}
 	}
 	machine.NeedOtherUsers(t) // in a user namespace, nginx cannot switch to its worker user
-	runPage(t, filepath.Join("..", "..", "docs", "guides", "recipes.md"), build(t))
+	runPart(t, recipes, build(t))
 }

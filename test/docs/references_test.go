@@ -20,7 +20,7 @@ func TestCitedTestsExist(t *testing.T) {
 		t.Fatal(pages, err)
 	}
 	for _, page := range append(pages, filepath.Join("..", "README.md")) {
-		for _, name := range regexp.MustCompile(`\bTest[A-Z]\w*`).FindAllString(read(t, page), -1) {
+		for _, name := range regexp.MustCompile(`\bTest[A-Z]\w*`).FindAllString(codeBlock.ReplaceAllString(read(t, page), ""), -1) {
 			checked++
 			if !slices.ContainsFunc(tests, func(test string) bool { return strings.HasPrefix(test, name) }) {
 				t.Errorf("%s: there is no test %s", page, name)

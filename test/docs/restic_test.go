@@ -20,7 +20,7 @@ func TestRecommendedCheckRunsBesideABackup(t *testing.T) {
 	if _, err := exec.LookPath("restic"); err != nil {
 		t.Skip("needs restic")
 	}
-	page, err := os.ReadFile("../../docs/reference/backups.md")
+	page, err := os.ReadFile("../../docs/guides/backups.md")
 	expect.NoError(t, err)
 	check := strings.Fields(string(regexp.MustCompile("restic check [^`]*--read-data[^`]*").Find(page)))
 	if len(check) == 0 {

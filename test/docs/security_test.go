@@ -1,27 +1,18 @@
 package docs
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 )
 
-// Every sentence and table row of the security model has a line in testdata/security.txt, which names
+// Every rule of the security page has a line in testdata/security.txt, which names
 // its tests or says that it promises nothing.
 func TestSecurityPromisesHaveTests(t *testing.T) {
 	t.Parallel()
 	tests := testNames(t)
-	page := codeBlock.ReplaceAllString(read(t, "../../docs/reference/security.md"), "")
-	page = regexp.MustCompile(`(?m)^#.*$|^\|.*\n\|---.*$`).ReplaceAllString(page, "") // headings of sections and tables
-	var statements []string
-	for block := range strings.SplitSeq(page, "\n\n") {
-		if block = strings.TrimSpace(block); strings.HasPrefix(block, "|") {
-			statements = append(statements, strings.Split(block, "\n")...)
-		} else if block != "" {
-			statements = append(statements, strings.Split(strings.ReplaceAll(block, "\n", " "), ". ")...)
-		}
-	}
+	_, rows, _ := strings.Cut(part{page: "operating/security.md", from: "Rules"}.text(t), "|---|---|\n")
+	statements := slices.Collect(strings.Lines(rows))
 	for line := range strings.Lines(read(t, "testdata/security.txt")) {
 		phrase, proof, ok := strings.Cut(strings.TrimSpace(line), " => ")
 		if !ok {
@@ -33,7 +24,7 @@ func TestSecurityPromisesHaveTests(t *testing.T) {
 			t.Errorf("the page no longer says %q", phrase)
 		}
 		for _, name := range strings.Fields(proof) {
-			if name != "warning" && name != "advice" && !slices.Contains(tests, name) {
+			if name != "warning" && !slices.Contains(tests, name) {
 				t.Errorf("%q: there is no test %s", phrase, name)
 			}
 		}

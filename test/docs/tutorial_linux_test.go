@@ -54,44 +54,70 @@ func TestTutorial(t *testing.T) {
 	})
 }
 
-func runTutorial(t *testing.T, system, prepareHosts string) {
-	hosts := bootHosts(t, system, "1 2 3",
+// tutorialSteps boots the hosts with the given numbers, and follows the tutorial on the first three.
+func tutorialSteps(t *testing.T, system, numbers, prepareHosts string) []step {
+	hosts := bootHosts(t, system, numbers,
 		"podman", "crun", "catatonit", "iptables", "docker-registry", "pebble", "pebble-challtestsrv", "pg_createcluster")
 	if exec.Command("/usr/bin/python3", "-c", "import psycopg2").Run() != nil {
 		t.Skip("python3-psycopg2 is not installed")
 	}
-	all := append([]step{hosts, {run: prepareHosts}}, pageSteps(t, tutorial)...)
-	const connectOut = `supnode exec shop/web.1 -- /usr/bin/python3 -c 'import socket; socket.create_connection(("10.0.0.100", 5000), 10)'`
-	all = append(all, step{run: connectOut})
-	for _, guide := range afterTutorial {
-		all = append(all, pageSteps(t, "../../docs/guides/"+guide)...)
-	}
-	for i := range all { // a directory that all hosts mount
+	return append([]step{hosts, {run: prepareHosts}}, tutorial.steps(t)...)
+}
+
+// runWithBucket runs steps with a directory that all hosts mount in place of the manual's bucket.
+func runWithBucket(t *testing.T, all []step) {
+	for i := range all {
 		all[i].run = strings.ReplaceAll(all[i].run, "s3:https://s3.example.com/shop", "/mnt/backups")
 	}
-	runSteps(t, tutorial, build(t), all)
+	runSteps(t, tutorial.path(), build(t), all)
+}
+
+func runTutorial(t *testing.T, system, prepareHosts string) {
+	const connectOut = `supnode exec shop/web.1 -- /usr/bin/python3 -c 'import socket; socket.create_connection(("10.0.0.100", 5000), 10)'`
+	runWithBucket(t, slices.Concat(tutorialSteps(t, system, "1 2 3", prepareHosts), []step{{run: connectOut}}, fromCI.steps(t), removal.steps(t)))
+}
+
+// The tutorial's cluster gets a staging site, is cleaned up, sees a colleague leave, and loses two of its hosts.
+func TestOperatorKeepsTheTutorialsAppWorking(t *testing.T) {
+	machine.SkipUnlessRelease(t)
+	t.Parallel()
+	machine.NeedPrograms(t, "caddy")
+	runWithBucket(t, slices.Concat(tutorialSteps(t, "", "1 2 3 4 5", ""), password.steps(t), freeSpace.steps(t),
+		[]step{{run: read(t, "testdata/colleague.sh"), expect: []string{"…", "passed"}}}, quorumLoss.steps(t)))
+}
+
+func TestOtherNetworks(t *testing.T) {
+	machine.SkipUnlessRelease(t)
+	t.Parallel()
+	machine.NeedPrograms(t, "wg", "wireguard-go")
+	blocks := codeBlock.FindAllStringSubmatch(networks.text(t), -1)
+	for _, name := range []string{"ipv6", "wireguard"} {
+		t.Run(name, func(t *testing.T) {
+			path := "testdata/networks/" + name + ".sh"
+			script := read(t, "testdata/networks/app.sh") + withExamples(t, read(t, path), blocks, map[string]bool{})
+			hosts := freshHosts(t, "podman", "crun", "catatonit", "iptables", "busybox")
+			runSteps(t, path, build(t), []step{hosts, {run: script, expect: []string{"…", "passed"}}})
+		})
+	}
 }
 
 func TestFailoverLesson(t *testing.T) {
 	t.Parallel()
-	const path = "../../docs/start/failover.md"
-	// The first example of monitoring.md is meant for such a cluster.
-	all := slices.Concat([]step{freshHosts(t)}, pageSteps(t, path), steps(read(t, "../../docs/operating/monitoring.md"))[:1])
+	// The health check of monitoring.md is meant for such a cluster.
+	all := slices.Concat([]step{freshHosts(t)}, outage.steps(t), part{page: "operating/monitoring.md", from: "Check a node from outside"}.steps(t)[:1])
 	// The page builds this too, which must not count against its deadline when the cache is empty.
 	compile := exec.Command("go", "build", "-o", os.DevNull, "../../examples/hello/main.go")
 	compile.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := compile.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	runSteps(t, path, build(t), all)
+	runSteps(t, outage.path(), build(t), all)
 }
 
 // A cluster grows from one host to three, and one of its servers then moves its data to another disk.
 func TestOneHostGrowsToThree(t *testing.T) {
 	t.Parallel()
-	const path = "../../docs/guides/one-host.md"
-	all := slices.Concat([]step{freshHosts(t)}, pageSteps(t, path), pageSteps(t, "../../docs/operating/restart.md"))
-	runSteps(t, path, build(t), all)
+	runSteps(t, growth.path(), build(t), append([]step{freshHosts(t)}, growth.steps(t)...))
 }
 
 // init --ssh and nodes upgrade meet mistakes, firewalls and hosts that are already set up.

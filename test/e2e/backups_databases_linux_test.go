@@ -116,7 +116,7 @@ func TestDatabasesSurviveLossOfTheirHost(t *testing.T) {
 
 func (h *backupHosts) loseDatabaseHost(bin string) {
 	step := func(text string) string { // the page loses n2, and this test n3
-		return strings.NewReplacer("release n2", "release n3", "--node n3", "--node n2").Replace(h.step("operating/lost-host.md", text))
+		return strings.NewReplacer("release n2", "release n3", "--node n3", "--node n2").Replace(h.step("operating/recovery.md", text))
 	}
 	h.StartNodes(h.Names()...)
 	h.Run("mkdir -m 777 scratch")

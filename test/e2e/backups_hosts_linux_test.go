@@ -128,9 +128,11 @@ var guideBlock = regexp.MustCompile("(?ms)^( *)```\\w*\n(.*?)^ *```")
 // example returns the first block of a page in docs that contains a text.
 func (h *backupHosts) example(page, text string) string {
 	h.Helper()
-	doc, err := os.ReadFile("../../docs/" + page)
+	path, heading, _ := strings.Cut(page, "#")
+	doc, err := os.ReadFile("../../docs/" + path)
 	expect.NoError(h, err)
-	for _, m := range guideBlock.FindAllStringSubmatch(string(doc), -1) {
+	_, section, _ := strings.Cut(string(doc), "# "+heading)
+	for _, m := range guideBlock.FindAllStringSubmatch(section, -1) {
 		if strings.Contains(m[2], text) {
 			return strings.ReplaceAll("\n"+m[2], "\n"+m[1], "\n")[1:]
 		}

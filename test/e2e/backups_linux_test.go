@@ -134,7 +134,7 @@ func TestOldBackupsArePruned(t *testing.T) {
 
 func TestClusterIsRebuiltFromRepository(t *testing.T) {
 	t.Parallel()
-	const page = "operating/lost-cluster.md"
+	const page = "operating/recovery.md#Rebuild a cluster from its backups"
 	h := newBackupHosts(t, 3, debianRestic, "")
 	h.StartNodes(h.Names()...)
 	h.Write("app/run", "#!/bin/sh\necho \"token $TOKEN\"; exec sleep 1000\n")

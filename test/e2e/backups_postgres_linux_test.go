@@ -36,7 +36,7 @@ backups: {%[3]s: postgres}
 func TestEachPostgresVersionIsRestored(t *testing.T) {
 	machine.SkipUnlessRelease(t) // other tests restore Debian's PostgreSQL
 	t.Parallel()
-	const page = "guides/postgres-upgrade.md"
+	const page = "guides/postgres.md#Move to a new major version"
 	dirs, _ := filepath.Glob(*postgresVersions)
 	if len(dirs) == 0 {
 		t.Skip("needs PostgreSQL from conda-forge in ", *postgresVersions)

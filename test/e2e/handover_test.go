@@ -23,7 +23,7 @@ import (
 
 const (
 	poolSize     = 100 // on three nodes
-	movesAtATime = 4   // commands of a node that move together (docs/operating/maintenance.md)
+	movesAtATime = 4   // commands of a node that move together (docs/operating/hosts.md)
 	moveTurn     = 200 * time.Millisecond
 )
 

@@ -1,7 +1,3 @@
-// Package machine is an implementation detail that coordinates test packages that run concurrently.
-// Cluster tests mostly wait and get extra parallelism, and benchmarks and tests that starve others get
-// exclusive use of the machine. It also selects the tests of each tier, and allocates listen
-// addresses.
 package machine
 
 import (

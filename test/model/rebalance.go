@@ -22,7 +22,7 @@ func (c *Cluster) Rebalance(key string, moves []sup.Move) Answer {
 	})
 }
 
-// validatePlan validates a plan (maintenance.md, Rebalance).
+// validatePlan validates a plan (hosts.md, Reboot a host).
 func (c *Cluster) validatePlan(moves []sup.Move, limit int) error {
 	if len(moves) > limit {
 		return fmt.Errorf("a plan has %d moves, %d are allowed", len(moves), limit)

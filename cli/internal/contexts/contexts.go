@@ -1,5 +1,3 @@
-// Package contexts stores the command line's saved connections to clusters, and decides which
-// connection a command uses.
 package contexts
 
 import (

@@ -1,5 +1,3 @@
-// Package hostcmd implements the commands that act on this host: start, dev, sweep, init, config,
-// context, tls and token.
 package hostcmd
 
 import (

@@ -76,7 +76,7 @@ func (h Inspected) check() error {
 		current = h.settings().host()
 	} else if h.HasData || h.HasCertificates && h.Certificate == nil {
 		return errors.New("the host has the keys or data of another node. " + LostDirectoryAdvice +
-			" To reuse the host for another cluster, see docs/guides/remove.md")
+			" To reuse the host for another cluster, see docs/operating/hosts.md")
 	}
 	for _, port := range []int{h.Port, h.AdminPort()} {
 		if current.Port != h.Port && slices.Contains(h.BusyPorts, port) {

@@ -1,5 +1,3 @@
-// Package runcmd implements the commands that start a program without a manifest or connect to its
-// streams: run, exec, logs, schedules and children start.
 package runcmd
 
 import (

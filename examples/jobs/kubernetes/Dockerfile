@@ -1,4 +1,4 @@
-# docs/guides/kubernetes.md says how to build the program.
+# docs/guides/functions.md says how to build the program.
 FROM scratch
 COPY jobs /jobs
 ENTRYPOINT ["/jobs"]

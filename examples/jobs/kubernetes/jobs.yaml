@@ -1,4 +1,4 @@
-# docs/guides/kubernetes.md explains these objects.
+# docs/guides/functions.md explains these objects.
 apiVersion: v1
 kind: Service
 metadata: {name: jobs}

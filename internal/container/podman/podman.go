@@ -1,8 +1,3 @@
-// Package podman drives the podman command: it pulls and collects images, builds the command lines of
-// containers, and removes what dead containers leave behind (docs/guides/containers.md).
-//
-// It never starts or stops a container. The guardian runs the command line like any other command,
-// so the container stays in that command's process tree and is fenced by the kernel.
 package podman
 
 import (

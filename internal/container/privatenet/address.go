@@ -1,8 +1,3 @@
-// Package privatenet sets up the network of a private container (docs/guides/names.md).
-//
-// Each name of a sibling has a virtual address, which is in the container's hosts file. Rules in the
-// container's network redirect those addresses to one listener, whose connections the proxy serves,
-// and drop new connections from the bridge.
 package privatenet
 
 import (

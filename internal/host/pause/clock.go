@@ -1,6 +1,3 @@
-// Package pause provides the clock of a local node, which stands still while the process is stopped by a
-// debugger, a signal or the sleep of its host. Its leases and timeouts therefore outlast a pause. That is
-// safe only if no other node can take over.
 package pause
 
 import (

@@ -1,9 +1,3 @@
-// Package admission checks the requests that can start a child before the leader proposes them, so
-// that no child is stopped for a start that must fail. A dry run passes the same checks.
-//
-// Package fsm says what each command would start (fsm.Intent), so a check need not know the commands.
-// To add a check, add an entry to a list in checks.go. The checks are advisory: the state can change
-// before the request is applied, so a rule that safety depends on belongs in Apply.
 package admission
 
 import (

@@ -1,5 +1,3 @@
-// Package overload measures whether a node gets the time that it needs to renew its lease. It explains the
-// lapses of the lease, and warns a program whose own goroutines keep its node waiting.
 package overload
 
 import (

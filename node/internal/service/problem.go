@@ -76,7 +76,7 @@ func LostNodeCommands(state *fsm.State, name sup.NodeName) string {
 	if _, unsaved := volumesByBackup(state, name); len(unsaved) > 0 {
 		replace += fmt.Sprintf("; keep the old disk, which has the only copy of volumes without a backup, such as %s", unsaved[0])
 	}
-	return strings.Join(append(evacuationCommands(state, name), replace), ", then ") + "; see docs/operating/lost-host.md"
+	return strings.Join(append(evacuationCommands(state, name), replace), ", then ") + "; see docs/operating/recovery.md"
 }
 
 func isServer(state *fsm.State, name sup.NodeName) bool {

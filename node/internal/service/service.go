@@ -1,12 +1,3 @@
-// Package service is the contract between a node and its features, such as secrets and volumes.
-//
-// A service is constructed with a [Host] and returns [Hooks], which node/start_services.go lists. The node
-// constructs every service before it can become a server, so a constructor must not start goroutines,
-// register methods or call the cluster. An agent can become a server at run time, and the reverse, so a
-// service must not keep a [Server].
-//
-// Every method between nodes is registered through this package, with an [Access] that says who may
-// call it.
 package service
 
 import (

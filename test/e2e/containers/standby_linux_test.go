@@ -56,7 +56,7 @@ func TestStandbyTakesOverFromLostPrimary(t *testing.T) {
 	// The commands go to n1, so the primary runs on n3.
 	adapt := strings.NewReplacer("n1", "n3", "n3", "n1", "postgres:17", registry+"/shop/postgres:17",
 		"volumes: [", `volumes: ["/usr:/usr:ro", `, "supnode apply", "supnode apply --watch 0").Replace
-	block := func(first string) string { return adapt(s.guideBlock("standby", first)) }
+	block := func(first string) string { return adapt(s.guideBlock("postgres", first)) }
 	web := adapt(`  - {id: web, image: "postgres:17", selector: {node: n3}, network: private, args: [sleep, "1000"], secrets: {PGPASSWORD: shop-db}, volumes: [],
       tmpfs: [/var/lib/postgresql/data]}` + "\n")
 	sql := func(host, statement string) string {

@@ -168,7 +168,7 @@ func (w *world) bootOldDisk(h *host, hold time.Duration) error {
 	return errors.Join(h.powerOff(w.ctx), os.RemoveAll(h.name+".old"), h.powerOn(w.ctx))
 }
 
-// loseHost follows docs/operating/lost-host.md. The site must serve from two hosts before it gets a third.
+// loseHost follows docs/operating/recovery.md. The site must serve from two hosts before it gets a third.
 func (w *world) loseHost(h *host, hold time.Duration) error {
 	hadDatabase := slices.Contains(w.findDatabases(), h.name)
 	if err := errors.Join(w.backUp(nil, 0), h.powerOff(w.ctx)); err != nil {

@@ -2,7 +2,7 @@ package history
 
 import "time"
 
-// Event is a lifecycle event as docs/reference/http.md (Event) shows it.
+// Event is a lifecycle event as the HTTP API shows it.
 type Event struct {
 	ID          uint64    `json:"id"`
 	Index       uint64    `json:"index"`

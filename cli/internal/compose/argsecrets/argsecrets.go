@@ -1,7 +1,3 @@
-// Package argsecrets takes the credentials out of the commands of a Compose service.
-//
-// Searching a command for a value would not do, because a password such as "redis" also matches other words. Mark
-// therefore interpolates a scalar with marks in place of credentials, and Set.Words turns the marks into references.
 package argsecrets
 
 import (

@@ -1,4 +1,3 @@
-// Package grouping decides which of the Compose files on a command line belong to one project.
 package grouping
 
 import (

@@ -1,4 +1,3 @@
-// Package keys says for each key of the Compose specification whether it is converted, refused or cosmetic.
 package keys
 
 import (

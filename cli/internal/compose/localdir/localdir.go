@@ -1,4 +1,3 @@
-// Package localdir examines the directories that a Compose project mounts from the client.
 package localdir
 
 import (

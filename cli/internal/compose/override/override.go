@@ -1,8 +1,3 @@
-// Package override proposes a Compose file that removes the refusals of a project.
-//
-// Every change has a comment that says what it costs. The package writes nothing: the user accepts the changes by saving
-// the file and naming it. A proposal is tried by converting the project with it, because one change can lead to another
-// refusal, and whatever remains is listed at its top.
 package override
 
 import (

@@ -1,6 +1,3 @@
-// Package recovery handles the effects of `supnode raft recover` on running nodes: it checks the
-// first start of the recovered server, moves agents to the new cluster and stops servers of the old
-// one.
 package recovery
 
 import (

@@ -1,9 +1,3 @@
-// Package view holds what a node knows of its cluster without asking the leader.
-//
-// A server's replica is old after a restart, a wipe, a stalled disk or a partition, and an agent has
-// none. Therefore only an established leader acts on the replica, and every other node acts on the
-// [View]. A [Holder] merges the view from the saved file, the local replica and the answers of servers.
-// The higher stamp wins, section by section, so a node never returns to older state.
 package view
 
 import (

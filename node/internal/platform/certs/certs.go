@@ -1,4 +1,3 @@
-// Package certs checks the certificates of routes, and obtains and renews them with ACME.
 package certs
 
 import (

@@ -1,5 +1,3 @@
-// Package httpproxy serves routes: it terminates TLS, matches requests by host and path, and balances
-// them over replicas. It knows nothing of the cluster; the caller supplies the table and the connections.
 package httpproxy
 
 import (

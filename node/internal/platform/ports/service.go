@@ -1,5 +1,3 @@
-// Package ports forwards TCP connections to commands on any node, and opens the published ports, which
-// package proxy serves.
 package ports
 
 import (

@@ -22,7 +22,6 @@ import (
 	"github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/supnodetest"
 )
 
 var (
@@ -37,8 +36,13 @@ var (
 func main() {
 	actor.OnCall(worker, Process, func(_ *actor.Context, queue, task string) (string, error) { return queue + "/" + task, nil })
 	$(example 'SetMailbox')
-	$(example 'NewSelectors')
-	$(example 'MainWith')
+	behaviors := actor.NewRegistry()
+	behaviors.Register(worker)
+	selectors := supervisor.NewSelectors()
+	selectors.Register("prefer-ssd", func(nodes []supervisor.SelectorNode, _ supervisor.SelectorChild) (supervisor.NodeName, error) {
+		return nodes[0].Name, nil
+	})
+	supnode.MainWith(supnode.Program{Behaviors: behaviors, Selectors: selectors, Beside: run})
 }
 
 func run(ctx context.Context, n *node.Node) error {
@@ -56,43 +60,13 @@ func add(ctx context.Context, pool *supervisor.Handle, spec supervisor.ChildSpec
 
 func use(...any) {}
 
-func singleton(ctx context.Context, behaviors *actor.Registry, config node.Config, syncForever func(context.Context) error) {
-	$(example 'actor.Func')
-	use(err)
-}
-
-func fence(ctx context.Context, tx *sql.Tx) error {
-	$(example 'UPDATE jobs')
-}
-
-func embed(ctx context.Context, dir, addr string, servers []node.Server) {
-	$(example 'node.Config{')
-	use(err)
-}
-
-func standardMain(counter actor.Behavior) {
-	$(example 'supnode.Main(counter)')
-}
-
-func grow(ctx context.Context, behaviors *actor.Registry, name supervisor.NodeName, addr, cert, key string) {
-	$(example 'Name: name, DataDir: "data"')
-	$(example 'n.AddServer')
-	use(err)
-}
-
 func edit(ctx context.Context, n *node.Node, options supervisor.Options) {
 	$(example 'pool.Apply')
-	$(example 'n.Upgrade')
 	use(changes, err)
 }
 
 func exit(ctx context.Context, n *node.Node, app *supervisor.Handle) {
 	$(example 'signal.NotifyContext')
-}
-
-func connect(ctx context.Context, token, task string) {
-	$(example 'client.New')
-	use(pool, result, err)
 }
 
 func once(ctx context.Context, alice actor.Ref) {
@@ -117,11 +91,6 @@ func replyLater(fetcher *actor.Typed[*struct{}], Fetch actor.CallMessage[string,
 
 func testOne(t *testing.T, counter actor.Behavior) {
 	$(example 'actortest.Start')
-}
-
-func test(t *testing.T, workers []supervisor.ChildSpec) {
-	$(example 'supnodetest.Start' | sed 's/…/return true/')
-	use(pool, err)
 }
 END
 go build -C "$ROOT" -o "$PWD/program" "$PWD/main.go"

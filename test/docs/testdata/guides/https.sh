@@ -1,13 +1,12 @@
 needs /usr/bin/gunicorn
 needs /usr/bin/django-admin
-needs /usr/bin/caddy
 mount -n -t tmpfs tmpfs /srv
 (cd /srv && /usr/bin/django-admin startproject shop)
 example 'ALLOWED_HOSTS' >> /srv/shop/shop/settings.py
 cat > /srv/shop/shop/urls.py << 'END'
 from django.http import HttpResponse
 from django.urls import path
-urlpatterns = [path("", lambda r: HttpResponse(f"{r.scheme} for {r.headers.get('X-Forwarded-For')}" + " " * 1000))]
+urlpatterns = [path("", lambda r: HttpResponse(f"{r.scheme} for {r.headers.get('X-Forwarded-For')}"))]
 END
 # A public authority needs a real domain. Other tests order certificates from Pebble.
 start_node 1 "$(example 'acme:' | sed 's/"https:[^"]*"/self-signed/')"
@@ -30,12 +29,3 @@ await 'get --cacert tls/ca.pem https://shop.example.com | has "https for"'
 start_node 2 "$(example 'keep its X-Forwarded')"
 sed 's/route: .*/route: {hosts: [shop.example.com], tls: off}/' shop.yaml | supnode apply -
 await 'get -H "X-Forwarded-For: 192.0.2.1" http://shop.example.com:8080 | has "for 192.0.2.1"'
-
-example 'Caddyfile' | supnode apply -
-await 'get -ki --compressed https://shop.example.com | has gzip | has "https for 127.0.0.1"'
-
-eval "$(example 'hash-password')"
-example 'basicauth' | sed 's/^/            /' > basicauth.txt
-example 'Caddyfile' | sed -e '/encode gzip/r basicauth.txt' -e '/id: caddy/a\    secrets: {PASSWORD_HASH: site-password}' | supnode apply -
-await 'get -ki https://shop.example.com | has " 401"'
-await 'get -k -u "guest:correct horse" https://shop.example.com | has "https for 127.0.0.1"'

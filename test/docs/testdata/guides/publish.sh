@@ -6,23 +6,6 @@ await 'curl -s 127.0.0.1:6379 | has db'
 await 'curl -s 127.0.0.1:80 | has web.4 | has "PROXY TCP4"'
 supnode stop shop
 
-supnode apply --watch 0 - << 'END'
-name: shop
-children:
-  - {id: db, command: /opt/shop/db, port: 5432}
-  - {id: web, command: /opt/shop/web, port: 8000, count: 2}
-  - {id: cache, command: /opt/shop/db, port: 6379, names: [primary]}
-END
-# Another network namespace is the reader's machine.
-example 'supnode forward' > commands
-export -f await has no_node_crashed
-SUPNODE_ADDR=unix:$PWD/n1.sock unshare --net bash -eu << 'END'
-ip link set lo up
-for line in 1 2 3; do eval "$(sed -n ${line}p commands)" 2>> forward.log & done
-await 'curl -s 127.0.0.1:5432 | has db'
-await 'curl -s 127.0.0.1:8080 | has web.2'
-await 'curl -s 127.0.0.1:6379 | has cache'
-END
-
+echo '{name: shop, children: [{id: web, command: /opt/shop/web, port: 8000, count: 2}]}' | supnode apply --watch 0 -
 # The tests of cli run Prometheus itself.
 curl -sS "$(example 'scrape_configs' | sed -n "s#.*url: https://10.0.0.1:8101#$SUPNODE_ADDR#p")" | has 127.0.0.1:8001

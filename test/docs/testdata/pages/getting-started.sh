@@ -19,8 +19,3 @@ await "supnode ps pool | grep 'w2.*running.*node_down'"
 block
 kill "$(pgrep -P $dev)"
 wait
-## Create the key
-block 2> n1.log &
-## point the CLI at the node
-block
-await 'supnode nodes list | grep -w up'

@@ -14,7 +14,7 @@ await 'curl -f 10.0.0.100:5000/v2/ && curl -f --cacert "$SHARED/tls/ca.pem" -o r
 # On a busy machine, a replica can fail a probe and be unready for a moment.
 curl() { command curl --cacert root.pem --resolve shop.example.com:443:10.0.0.1 -f --retry 60 --retry-delay 1 "$@" 2> disks/curl.log; }
 # The images take Python and PostgreSQL from this machine's /usr.
-for i in 1 2 3; do
+for i in $HOSTS; do
   on $i sh -e << 'END'
 mkdir /etc/containers
 cd /etc/containers

@@ -22,7 +22,8 @@ import (
 
 const (
 	// leastCache is the room for the cache below which commands can thrash. Node.js and PostgreSQL begin
-	// to at about 11 MiB. It must not exceed headroom, or lowering the cap could get a steady app killed.
+	// to at about 11 MiB, and Java at 14 MiB, while large copies stall harmlessly with 38 MiB. It must not
+	// exceed headroom, or lowering the cap could get a steady app killed.
 	leastCache = 16 << 20
 	// thrashingRefaults is how many evicted pages they must read again each second.
 	thrashingRefaults = 256
