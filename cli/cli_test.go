@@ -310,3 +310,20 @@ func TestCompletionAndVersionArePrinted(t *testing.T) {
 		t.Errorf("%d %s", status, out)
 	}
 }
+
+func TestRestoreOfAllVolumesFailsIfOneHasNoBackup(t *testing.T) {
+	t.Parallel()
+	const restorable = `"volumes":[{"node":"n1","backup":{"name":"shop/uploads","id":"a"}}]`
+	for plan, want := range map[string]int{
+		`{` + restorable + `}`:                           0,
+		`{` + restorable + `,"missing":["shop/pgdata"]}`: 1,
+		`{"missing":["shop/pgdata"]}`:                    1,
+	} {
+		s := httptest.NewServer(&cluster{answers: map[string]string{"POST /v1/backups/restore": "200 " + plan}})
+		status, out, errs := run(t, "volumes restore --all --yes --addr "+s.URL, "")
+		s.Close()
+		if status != want || strings.Contains(out, "restored shop/uploads") != strings.Contains(plan, restorable) {
+			t.Errorf("with the plan %s: got status %d, %q and %q, want status %d", plan, status, out, errs, want)
+		}
+	}
+}

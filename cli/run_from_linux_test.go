@@ -19,6 +19,7 @@ import (
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
+	"github.com/supnode/supnode/test/relay"
 )
 
 func TestOneOffCommands(t *testing.T) {
@@ -190,5 +191,25 @@ func TestOneOffCommandNamesTheStartThatItWaitsFor(t *testing.T) {
 	expect.NoError(t, os.WriteFile(migrated, nil, 0o644))
 	if first, second := <-ended, <-ended; first != 0 || second != 0 || out.String() != "done\n" {
 		t.Errorf("got %d, %d, %q and %q; apply printed %q", first, second, &out, &errs, &deploy)
+	}
+}
+
+// The output is not in the log while the client is attached, so nothing can complete a dump.
+func TestOneOffCommandFailsIfItsOutputMayBeIncomplete(t *testing.T) {
+	t.Parallel()
+	r, proceed := startConsoleRig(t), filepath.Join(t.TempDir(), "proceed")
+	r.expect(0, nil, "run shop --ready-after 1ms --stdin-open", "/bin/cat")
+	link := relay.New(t, strings.TrimPrefix(r.addr, "http://"))
+	r.addr = link.Addr
+	args := r.args("run --from shop", "sh", "-c", "echo first; until test -e "+proceed+"; do sleep 0.05; done")
+	var out, errs transcript
+	ended := make(chan int, 1)
+	go func() { ended <- new(cli.Program).Run(t.Context(), args, cli.IO{Out: &out, Err: &errs}) }()
+	out.await(t, "first")
+	link.Cut()
+	errs.await(t, "reading the output from the log")
+	expect.NoError(t, os.WriteFile(proceed, nil, 0o600))
+	if status := <-ended; status != 1 || !strings.Contains(errs.String(), "may have been lost") {
+		t.Errorf("got status %d and %q, want 1 and a message about the lost output", status, &errs)
 	}
 }
