@@ -128,7 +128,7 @@ func (p *Project) convert(known Known, unfit map[string]error) (*Result, error) 
 	}
 	if slices.Sort(c.exposed); len(c.exposed) > 0 {
 		c.Warnings = append(c.Warnings,
-			"every viewer can read the values of these variables in the manifest: "+strings.Join(c.exposed, ", "))
+			"the values of these variables are stored unencrypted in the manifest: "+strings.Join(c.exposed, ", "))
 	}
 	manifest := object{{"name", c.Name}, {"selector", "spread"}, {"restart_intensity", object{{"exceeded", sup.ExceededWait}}}}
 	manifest.set("compose", !c.known.Legacy)

@@ -75,7 +75,7 @@ func (s *service) convertDependencies() {
 	case s.awaitsHealth():
 		s.convertHealthcheck(h)
 	case s.secretCheck:
-		s.warn(s.place("healthcheck"), "the healthcheck of %s is ignored, because every viewer could read the credential in it; "+
+		s.warn(s.place("healthcheck"), "the healthcheck of %s is ignored, because its credential would be stored unencrypted; "+
 			"set the variable in environment and let a shell expand $$NAME", s.Name)
 	case len(h.Test) > 0 && !disabled && s.extra["ready"] == nil:
 		s.warn(s.place("healthcheck"), "the healthcheck of %s is ignored: nothing waits for it", s.Name)

@@ -78,7 +78,7 @@ func (s *service) expose(at entry, key, name, value string) {
 			return
 		}
 		s.blame(cause.Exposed, name)
-		s.refuse(at, "%s would put the value of %s into the manifest, which every viewer can read; "+
+		s.refuse(at, "%s would put the value of %s into the manifest, which is not encrypted; "+
 			"pass it in environment, or add it to x-supnode.accept if it is not secret", key, name)
 	case value != "" && !slices.Contains(s.exposed, name):
 		s.exposed = append(s.exposed, name)

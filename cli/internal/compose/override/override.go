@@ -122,7 +122,7 @@ func (p *proposal) remedy(c cause.Cause) {
 	case cause.Unsupported:
 		p.acceptKey(c.Service, c.Subject)
 	case cause.Exposed:
-		accept(s, c.Subject).say("Every viewer of the cluster can read the value of %s.", c.Subject)
+		accept(s, c.Subject).say("The value of %s is stored unencrypted in the manifest.", c.Subject)
 	case cause.Unset:
 		n := accept(&p.root, cause.UnsetWord(c.Subject)).say("%s is empty, as under Docker, until you set it in .env.", c.Subject)
 		if secret.Sensitive(c.Subject) {

@@ -66,7 +66,7 @@ func TestProposalRemovesTheRefusalsAndNamesTheirCosts(t *testing.T) {
 		{"networks: [m]\n  b: {image: x}\nnetworks: {m: {}}", "every service can reach every other", `"private"`},
 		{"network_mode: none", "Isolation is weaker", `"private"`},
 		{"user: a$UNSET", "UNSET is empty", `"user":"a"`},
-		{"user: $PASS", "can read the value of PASS", `"user":"s3cret"`},
+		{"user: $PASS", "PASS is stored unencrypted", `"user":"s3cret"`},
 		{"deploy: {placement: {constraints: [node.role == manager, node.labels.a == b]}}", "does not meet node.role", `"require":{"a":"b"}`},
 		{"restart: always\n  b: {image: x, depends_on: {a: {condition: service_completed_successfully}}}", "not restarted", `"exit":true`},
 		{"healthcheck: {disable: true}\n  b: {image: x, depends_on: {a: {condition: service_healthy}}}", "b may start before a", `"after":["a"]`},
