@@ -88,7 +88,7 @@ type Intensity struct {
 }
 
 // NoRestarts is the intensity of a supervisor that gives up at the first crash.
-var NoRestarts = &Intensity{Explicit: true}
+var NoRestarts = &Intensity{Within: DefaultIntensity.Within, Explicit: true}
 
 // SetDefaults resets i to DefaultIntensity.
 func (i *Intensity) SetDefaults() { *i = DefaultIntensity }
