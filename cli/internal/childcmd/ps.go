@@ -3,6 +3,7 @@ package childcmd
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -51,7 +52,7 @@ func (c *command) printAllChildren(ctx context.Context, root string, filter api.
 		return err
 	}
 	inTree := func(n supervisor.Name) bool { return root == "" || strings.HasPrefix(string(n)+"/", root+"/") }
-	sups, err := session.Fetch(ctx, c.Session, (*api.Client).Supervisors)
+	sups, whole, err := c.supervisorsAround(ctx, supervisor.Name(root))
 	if err != nil {
 		return err
 	}
@@ -78,10 +79,17 @@ func (c *command) printAllChildren(ctx context.Context, root string, filter api.
 	} else if root != "" && (matches <= 1 || filter.Status == supervisor.StatusEnded) {
 		filter.Supervisor = supervisor.Name(root)
 	}
-	children, raw, err := lookup.Children(ctx, c.Session, filter, func(ch supervisor.ChildInfo) bool {
+	listed := func(ch supervisor.ChildInfo) bool {
 		// A running nested supervisor is represented by its children.
 		return selected(ch) && (ch.Type != supervisor.TypeSupervisor || ch.Status != supervisor.StatusRunning)
-	})
+	}
+	var children []supervisor.ChildInfo
+	var raw []json.RawMessage
+	if filter.Supervisor != "" || whole {
+		children, raw, err = lookup.Children(ctx, c.Session, filter, listed)
+	} else {
+		children, raw, err = c.childrenOfEach(ctx, sups, filter, listed)
+	}
 	mustExist := root != "" && matches == 0 && filter.Node == "" && filter.Status == ""
 	if err == nil && mustExist && len(children) == 0 {
 		err = explainNoChildren(sups, root)

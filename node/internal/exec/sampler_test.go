@@ -85,3 +85,22 @@ func TestSamplerIsBounded(t *testing.T) {
 		t.Errorf("%d series and %d commands remain", len(s.trees), len(s.commands))
 	}
 }
+
+func TestSmallAppDoesNotSampleAFullNode(t *testing.T) {
+	for others, want := range map[int]int{3: 1, 3000: 0} {
+		all := []guardian.CommandSnapshot{{Key: sup.Key{Supervisor: "small/sub", Child: "web"}}}
+		for n := range others {
+			all = append(all, guardian.CommandSnapshot{Key: sup.Key{Supervisor: "large", Child: sup.ChildID(fmt.Sprint(n))}})
+		}
+		scans := 0
+		s := &sampler{trees: newTrees(), snapshot: func() []guardian.CommandSnapshot {
+			scans++
+			return all
+		}}
+		s.record(time.Now().Add(-2*minSampleInterval), all)
+		u := s.query("n1", sup.UsageQuery{Supervisor: "small"})
+		if len(u.Commands) != 1 || scans != want {
+			t.Errorf("beside %d commands, a query found %d with %d scans, want 1 with %d", others, len(u.Commands), scans, want)
+		}
+	}
+}

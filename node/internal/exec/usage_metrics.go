@@ -1,7 +1,6 @@
 package exec
 
 import (
-	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -45,8 +44,8 @@ func (s *sampler) resetTrees(now time.Time) {
 }
 
 func (s *sampler) treeOf(name sup.Name) *treeUsage {
-	root, _, _ := strings.Cut(string(name), "/")
-	if name = sup.Name(root); s.trees[name] == nil {
+	name = appOf(name)
+	if s.trees[name] == nil {
 		if len(s.trees) > maxTrees {
 			return s.trees[otherTrees]
 		}
