@@ -89,7 +89,7 @@ func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Bo
 			Manifest: &spec, KeepImages: in.KeepImages, Pull: in.Pull,
 			NewVolumes: in.NewVolumes, AllowDataLoss: in.AllowDataLoss,
 		}
-		return a.dryRun(ctx, q, in.ETag(), warnings)
+		return a.dryRun(ctx, spec.Name, q, in.ETag(), warnings)
 	}
 	apply := &fsm.ApplyManifest{
 		Spec: spec, Home: a.node.Name(), IfMatch: in.ETag(), Force: in.Force,
@@ -109,19 +109,23 @@ func retainedKeys(done fsm.Outcome) []warning.Warning {
 	return warning.List(warning.DataLoss, done.Warnings...)
 }
 
-// dryRun previews the apply of the prepared manifest in q.
-func (a *api) dryRun(ctx context.Context, q backend.Query, etag string, warnings []warning.Warning) (*struct{ Body changeList }, error) {
-	spec := q.Manifest
+// dryRun previews the scale in q, or the apply of its prepared manifest.
+func (a *api) dryRun(
+	ctx context.Context, name sup.Name, q backend.Query, etag string, warnings []warning.Warning,
+) (*struct{ Body changeList }, error) {
 	q.Kind, q.PullImages = backend.QueryChanges, true
 	ans, err := a.node.Read(ctx, q)
 	if err != nil {
 		return nil, err
 	}
-	if p := sup.CheckETag(spec.Name, etag, ans.ETag); etag != "" && ans.ETag != "" && p != nil {
+	if p := sup.CheckETag(name, etag, ans.ETag); etag != "" && ans.ETag != "" && p != nil {
 		return nil, p
 	}
 	list := newChangeList(ans.Changes, warnings, warning.Join(ans.Apart, ans.ApartKinds))
-	list.Body.ETag, list.Body.Images, list.Body.Schedules = ans.ETag, ans.Images, previewSchedules(spec, time.Now())
+	list.Body.ETag, list.Body.Images = ans.ETag, ans.Images
+	if q.Manifest != nil {
+		list.Body.Schedules = previewSchedules(q.Manifest, time.Now())
+	}
 	if ans.Fails != nil {
 		list.Body.Refused = ans.Fails.Detail
 	}

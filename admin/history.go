@@ -132,7 +132,8 @@ func (a *api) rollback(ctx context.Context, in *rollback) (*struct{ Body changeL
 		if err != nil {
 			return nil, err
 		}
-		list, err := a.dryRun(ctx, backend.Query{Manifest: target, Stored: true, AllowDataLoss: in.AllowDataLoss}, in.ETag(),
+		q := backend.Query{Manifest: target, Stored: true, AllowDataLoss: in.AllowDataLoss}
+		list, err := a.dryRun(ctx, in.Supervisor, q, in.ETag(),
 			append(warnings, warning.List(warning.Setting, target.WarningsAt(time.Now())...)...))
 		if err == nil {
 			list.Body.refuseMissingBundle()

@@ -7,6 +7,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/supnode/supnode/admin/internal/param"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -25,6 +26,8 @@ type cancelRollout struct {
 
 type scaleSet struct {
 	param.Writing
+	IfMatch    string      `header:"If-Match" maxLength:"64" pattern:"^\"?[0-9]+\\.[0-9]+\"?$" patternDescription:"one etag, such as \"1.42\"" doc:"Fail with etag_mismatch if the app's specs or the set's replicas have changed since a dry run of a scale returned this etag."`
+	DryRun     bool        `query:"dry_run" doc:"Return the changes without applying them."`
 	Supervisor sup.Name    `path:"sup"`
 	Set        sup.ChildID `path:"set" doc:"ID of the child with a count in the manifest."`
 	Force      bool        `query:"force" doc:"Stop a replica even if no other replica of its set serves."`
@@ -82,6 +85,10 @@ func (a *api) cancelRollout(ctx context.Context, in *cancelRollout) (*struct{}, 
 
 func (a *api) scaleSet(ctx context.Context, in *scaleSet) (*struct{ Body changeList }, error) {
 	scale := fsm.Scale{Set: sup.Key{Supervisor: in.Supervisor, Child: in.Set}, Count: in.Body.Count, Force: in.Force}
-	done, err := a.node.Do(ctx, scale.Command(), in.IdempotencyKey)
+	etag := param.Conditional{IfMatch: in.IfMatch}.ETag()
+	if in.DryRun {
+		return a.dryRun(ctx, in.Supervisor, backend.Query{Scale: &scale}, etag, nil)
+	}
+	done, err := a.node.Do(ctx, backend.ScaleIfMatch(scale, etag), in.IdempotencyKey)
 	return newChangeList(done.Changes, retainedKeys(done)), err
 }

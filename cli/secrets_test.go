@@ -49,6 +49,8 @@ func TestSecretsCommands(t *testing.T) {
 	s.run(0, "sup", "stop", "web")
 	s.run(0, "sup", "stop", "nightly")
 	s.prints(0, "secrets rm db", "secret db deleted")
+	s.prints(2, "secrets rm backup:repository", "ends all backups")
+	s.prints(1, "secrets rm backup:repository --yes", "does not exist")
 	s.prints(1, "sup resume web", `secret "db" does not exist`)
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/supnode/supnode/internal/format"
 	"github.com/supnode/supnode/internal/format/feature"
 	"github.com/supnode/supnode/internal/manifest/warning"
+	"github.com/supnode/supnode/internal/secret"
 	"github.com/supnode/supnode/node/internal/actors/locator"
 	"github.com/supnode/supnode/node/internal/admission"
 	"github.com/supnode/supnode/node/internal/peers"
@@ -144,6 +145,7 @@ func (s *server) query(state *fsm.State, q backend.Query, leader sup.NodeName) (
 			warning.List(warning.Placement, state.PlacementWarnings(q.Manifest)...),
 			warning.List(warning.DataLoss, state.CheckpointWarnings(q.Manifest)...)))
 		state.AddValues(q.Manifest, changes)
+		addValuesOfStopped(state, q.Manifest, changes)
 		a.ETag = state.ETag(q.Manifest.Name)
 	case backend.QueryRebalance:
 		a.Moves = state.PlanRebalance(min(limit, fsm.MaxMoves))
@@ -316,6 +318,22 @@ func (s *server) querySecrets(state *fsm.State, q backend.Query, limit int) (a b
 	}
 	for i := range a.Secrets {
 		a.Secrets[i].KeyMissing = s.node.secrets.Lacks(a.Secrets[i].Key)
+		if user := serviceUsing(a.Secrets[i].Name); user != "" {
+			a.Secrets[i].Users = []string{"(" + user + ")"}
+		}
 	}
 	return a, nil
+}
+
+// serviceUsing names the part of supnode that keeps a secret for itself, or returns "".
+func serviceUsing(name string) string {
+	switch _, isCertificate := fsm.ACMEHost(name); {
+	case name == secret.BackupRepository:
+		return "backups"
+	case name == secret.NotifyTargets, name == secret.NotifyPosted:
+		return "notifications"
+	case name == fsm.ACMEAccount, isCertificate:
+		return "automatic HTTPS"
+	}
+	return ""
 }

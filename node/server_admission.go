@@ -98,25 +98,3 @@ func restartAdvice(servers []string, version int) string {
 	}
 	return advice
 }
-
-// resolveScale replaces a scale request by the apply that performs it. A retry is left alone,
-// because its key already has an outcome.
-func resolveScale(_ context.Context, s service.Server, r *service.Request) (p *sup.Problem) {
-	cmd := &r.Command
-	if r.Retry || cmd.ApplyManifest == nil || cmd.ApplyManifest.Scale == nil {
-		return nil
-	}
-	scale := cmd.ApplyManifest.Scale
-	var apply *fsm.ApplyManifest
-	var last *sup.Spec
-	s.View(func(state *fsm.State) {
-		apply, p = state.ScaleBase(scale)
-		last = state.LastRevision(cmd.ApplyManifest.Spec.Name)
-	})
-	if apply != nil {
-		apply.Spec, p = scale.Resize(apply.Spec, last)
-		apply.Spec = apply.Spec.Escaped() // admission takes it for a user's
-		cmd.ApplyManifest = apply
-	}
-	return p
-}

@@ -17,14 +17,21 @@ import (
 	"github.com/supnode/supnode/cli/internal/rollout"
 	"github.com/supnode/supnode/cli/internal/session"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/secret"
 	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/supervisor"
 )
 
+// endedByDeletion says what stops when one of supnode's own secrets is deleted.
+var endedByDeletion = map[string]string{
+	secret.BackupRepository: "all backups, and the cluster forgets the password of the repository",
+	secret.NotifyTargets:    "all notifications",
+}
+
 // secrets returns the commands that manage secrets.
 func (c *command) secrets() *cobra.Command {
 	var o rotation
-	var raw bool
+	var raw, yes bool
 	put := &cobra.Command{
 		Use: "put NAME", Short: "Create a secret or replace its value",
 		Long: "Store standard input as the value of a secret, or prompt for it on a terminal. Children get the\n" +
@@ -71,10 +78,14 @@ func (c *command) secrets() *cobra.Command {
 	remove := &cobra.Command{
 		Use: "rm NAME", Short: "Permanently delete a secret that is not in use", Args: session.Takes("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if effect := endedByDeletion[args[0]]; effect != "" && !yes {
+				return session.Usagef("deleting %s ends %s; add --yes to confirm", args[0], effect)
+			}
 			return session.Display(cmd.Context(), c.Session, session.Action((*api.Client).DeleteSecret, args[0]),
 				c.LinePrinter("secret %s deleted", args[0]))
 		},
 	}
+	remove.Flags().BoolVar(&yes, "yes", false, "confirm a deletion that ends all backups or notifications")
 	rekey := &cobra.Command{
 		Use: "rekey", Short: "Encrypt all secrets with the first key of secrets.key_file", Args: session.Takes(),
 		Long: "Encrypt the current and the previous value of every secret with the first key of secrets.key_file,\n" +

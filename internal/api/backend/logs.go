@@ -6,6 +6,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// AllLines is the LogQuery.Lines that selects all retained output.
+const AllLines = -1
+
 // LogQuery selects part of a child's output.
 type LogQuery struct {
 	Supervisor sup.Name

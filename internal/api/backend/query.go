@@ -94,6 +94,8 @@ type Query struct {
 	Brief bool `cbor:"1540,keyasint,omitempty" since:"12,optional"`
 	// StateAt makes the HasState of a QuerySupervisor describe that path instead.
 	StateAt sup.Name `cbor:"1541,keyasint,omitempty" since:"12,optional"`
+	// Scale takes the place of Manifest in a QueryChanges that previews a scale.
+	Scale *fsm.Scale `json:"previewing a scale" cbor:"1570,keyasint,omitempty" since:"12"`
 }
 
 // AlarmsQuery returns the query for the alarms and undelivered durable messages of a child, or for a page

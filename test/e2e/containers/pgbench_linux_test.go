@@ -55,7 +55,7 @@ func TestReadmeDatabaseIsBackedUpUnderLoad(t *testing.T) {
 	if err != nil {
 		t.Skip("needs restic")
 	}
-	s.pushPostgres()
+	s.PushPostgres()
 	s.Push("web", "shop/web:2.1", "")
 	local := strings.NewReplacer("postgres:17", registry+"/shop/postgres:17", "registry.example.com", registry,
 		"volumes: [", `volumes: ["/usr:/usr:ro", `, "route: shop.example.com", "", "supnode apply", "supnode apply --watch 0").Replace
@@ -102,6 +102,6 @@ func TestReadmeDatabaseIsBackedUpUnderLoad(t *testing.T) {
 		h.Run(incarnations, before)
 	}
 	h.Run(db + "psql -c 'drop table pgbench_accounts'")
-	h.start("restore", "supnode volumes restore shop/pgdata --yes; supnode secrets rm backup:repository")()
+	h.start("restore", "supnode volumes restore shop/pgdata --yes; supnode secrets rm backup:repository --yes")()
 	s.Contains(h.start("check", db+"pg_amcheck --install-missing --heapallindexed --all; "+db+balanced)(), "balanced")
 }

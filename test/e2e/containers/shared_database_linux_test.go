@@ -16,7 +16,7 @@ func TestAppsShareADatabaseAtTheBridge(t *testing.T) {
 	if s == nil {
 		return
 	}
-	s.pushPostgres()
+	s.PushPostgres()
 	adapt := strings.NewReplacer("postgres:17", registry+"/shop/postgres:17", "volumes: [", `volumes: ["/usr:/usr:ro", `, "/etc/sysctl.d", ".").Replace
 	block := func(first string) string { return adapt(s.guideBlock("names", first)) }
 	h := s.StartHosts(harness.Config{Nodes: 1, Settings: block("publish:")})

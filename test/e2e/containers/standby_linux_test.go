@@ -4,46 +4,11 @@ package containers
 
 import (
 	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/supnode/supnode/test/machine"
 )
-
-// postgresEntrypoint follows the conventions of the official image.
-const postgresEntrypoint = `#!/bin/sh -e
-case $1 in -*) set -- postgres "$@"; esac
-if [ "$1" = postgres ] && [ ! -e $PGDATA/PG_VERSION ]; then
-  echo "$POSTGRES_PASSWORD" > /tmp/password
-  initdb --no-sync --auth=trust --pwfile=/tmp/password
-  echo 'host all all all scram-sha-256' >> $PGDATA/pg_hba.conf
-  echo "listen_addresses = '*'" >> $PGDATA/postgresql.conf
-fi
-exec "$@"
-`
-
-// pushPostgres pushes shop/postgres:17, whose containers must mount /usr.
-func (s *sandbox) pushPostgres() {
-	bin, _ := filepath.Glob("/usr/lib/postgresql/*/bin")
-	if len(bin) == 0 {
-		s.Skip("needs Debian's postgresql")
-	}
-	s.Build("busybox", "")
-	s.Write("pg/entrypoint", postgresEntrypoint)
-	s.Write("pg/Containerfile", `FROM localhost/busybox
-ENV PGDATA=/var/lib/postgresql/data PATH=/bin:`+bin[0]+`
-RUN ln -s usr/lib /lib && ln -s usr/lib64 /lib64 && echo postgres:x:70:70::/:/bin/sh >> /etc/passwd && \
-  mkdir -pm 1777 /tmp /var/run/postgresql $PGDATA && chown postgres $PGDATA
-COPY entrypoint /
-USER postgres
-VOLUME /var/lib/postgresql/data
-STOPSIGNAL SIGINT
-ENTRYPOINT ["/entrypoint"]
-CMD ["postgres"]
-`)
-	s.RunOn("builder", s.Expand("BUILDAH_ISOLATION=chroot podman build -q -t pg pg; podman push -q pg REGISTRY/shop/postgres:17"))
-}
 
 func TestStandbyTakesOverFromLostPrimary(t *testing.T) {
 	machine.SkipUnlessRelease(t) // TestDatabasesSurviveOutageAndStop runs databases for every change
@@ -51,7 +16,7 @@ func TestStandbyTakesOverFromLostPrimary(t *testing.T) {
 	if s == nil {
 		return
 	}
-	s.pushPostgres()
+	s.PushPostgres()
 	h := s.startHosts(3)
 	// The commands go to n1, so the primary runs on n3.
 	adapt := strings.NewReplacer("n1", "n3", "n3", "n1", "postgres:17", registry+"/shop/postgres:17",
@@ -76,7 +41,7 @@ func TestStandbyTakesOverFromLostPrimary(t *testing.T) {
 	h.setUpBackups()
 	h.Run("supnode backups run shop/pgdata; " + sql("primary", "delete from orders"))
 	h.Await(sql("standby", "select count(*) = 0 from orders") + " | grep -x t")
-	h.Run("supnode volumes restore shop/pgdata --yes; supnode secrets rm backup:repository\n" + block("supnode stop shop/standby"))
+	h.Run("supnode volumes restore shop/pgdata --yes; supnode secrets rm backup:repository --yes\n" + block("supnode stop shop/standby"))
 	h.Await(sql("primary", "insert into orders values (1001)"))
 	h.Await(sql("standby", "select count(distinct generate_series) from orders"), "1001")
 	const incarnations = "for id in web standby; do supnode exec shop/$id -- sh -c 'echo $SUPNODE_INCARNATION'; done"

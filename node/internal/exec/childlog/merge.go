@@ -102,6 +102,9 @@ func (m *merged) readPage(ctx context.Context, l *nodeLog) {
 			s.place.Inc = page.Incarnation
 		}
 	}
+	if page.Full {
+		m.notes = append(m.notes, fmt.Sprintf("older output on node %s may have been removed by rotation", l.node))
+	}
 	if page.Lost {
 		m.notes = append(m.notes, fmt.Sprintf("some output on node %s was rotated before it was read", l.node))
 	}

@@ -64,6 +64,8 @@ type LogPage struct {
 	Incarnation sup.Incarnation `cbor:"5,keyasint"`
 	// Written is the time of the last write in Unix nanoseconds, or 0 if there is no log.
 	Written int64 `cbor:"6,keyasint,omitempty" since:"2"`
+	// Full reports that a read of all lines has found as many files as are kept, so that the log's start may be gone.
+	Full bool `cbor:"1570,keyasint,omitempty" since:"12"`
 }
 
 // Read reads a part of a child's log. A log that does not exist is empty. If the command has just exited,
@@ -159,6 +161,7 @@ func (l *Logs) read(path string, q LogRead) (p LogPage, err error) {
 		p.Next = &LogCursor{}
 		return p, nil
 	default:
+		p.Full = q.Lines < 0 && len(files) >= l.config.MaxFiles
 		at, err = files.last(q.Lines)
 		if err != nil {
 			return LogPage{}, err
