@@ -58,7 +58,7 @@ func TestChildAndNodeActions(t *testing.T) {
 	b.press("Drain")
 	b.sees("dialog", "n2 accepts no children until it is undrained")
 	b.press("Drain")
-	b.sees(".status-line", "draining")
+	b.sees(".status-line", "drained")
 	b.sees(".facts", "0 children")
 	b.press("Undrain")
 	b.press("Undrain")
@@ -125,7 +125,7 @@ func TestLoginRolesAndLogout(t *testing.T) {
 		b.sees("main", "Token")
 		b.do(chromedp.SendKeys(chromedp.CSS("#token"), text+kb.Enter))
 	}
-	b.sees("h1", "Log in")
+	b.sees("main", "supnode token create")
 	enter("wrong")
 	b.sees("main", "The token is invalid or has been revoked")
 	enter("v-secret")
@@ -211,6 +211,12 @@ func TestFailoverSummary(t *testing.T) {
 	b.sees(".lost-nodes", "Slowest recovery: 0.6 s after detection. No duplicates recorded in 2 starts.")
 	tell(starts + "," + lost + "," + again)
 	b.sees(".lost-nodes", "1 duplicate recorded!")
+
+	// The child may have stopped in a gap, and one that no longer exists is not waiting for a restart.
+	for _, events := range []string{starts + "," + lost + `, { ...` + again + `, id: 9 }`, starts + "," + lost + "," + ends} {
+		tell(events)
+		b.until("no alarm", `/^1 node failure since [^.]*\. No duplicates/.test(document.querySelector(".lost-nodes").innerText)`)
+	}
 }
 
 // The status is read before the nodes, so it can name a leader that has gone down since.

@@ -34,11 +34,16 @@ type testCluster struct{ *harness.Cluster }
 
 func start(t *testing.T) *testCluster { return startNodes(t, 3) }
 
+// self returns the path of this test binary, which its nodes run.
+func self(t *testing.T) string {
+	path, err := os.Executable()
+	expect.NoError(t, err)
+	return path
+}
+
 func startNodes(t *testing.T, nodes int) *testCluster {
 	t.Helper()
 	needBrowser(t)
-	self, err := os.Executable()
-	expect.NoError(t, err)
 	var c *harness.Cluster
 	dir := t.TempDir()
 	t.Cleanup(func() { // after the nodes have exited
@@ -49,7 +54,7 @@ func startNodes(t *testing.T, nodes int) *testCluster {
 			t.Error(trouble, err)
 		}
 	})
-	c = harness.Start(t, harness.Config{Binary: self, Dir: dir, Nodes: nodes, Uploads: true, Volumes: true})
+	c = harness.Start(t, harness.Config{Binary: self(t), Dir: dir, Nodes: nodes, Uploads: true, Volumes: true})
 	return &testCluster{c}
 }
 
@@ -96,8 +101,8 @@ func TestOverviewShowsCrashLoop(t *testing.T) {
 	b.sees(".problem .why", "exit status 1. Last output: cannot reach smtp.example.com:25: <b>refused</b>")
 	b.sees("[aria-label=Apps] tr", "2/3 ready")
 	b.sees(".intensity.full", "3/3")
-	b.sees(".recent li", "crashed on n") // similar events share a line
-	b.sees(".recent li", "exit status 1, 4 times since ")
+	b.sees(".recent li", "crashed on n")
+	b.sees(".recent li", "exit status 1, 2 times since ") // of four crashes, those on one node share a line
 	b.until("the tab's title to show the problem", `document.title.includes("shop/mail is down") && document.getElementById("icon").dataset.level === "error"`)
 
 	// One click opens the child, and another removes it.
@@ -106,7 +111,7 @@ func TestOverviewShowsCrashLoop(t *testing.T) {
 	b.press("Remove")
 	b.sees("dialog", "its spec, names and checkpoint are deleted")
 	b.press("Remove")
-	b.sees("h1", "Child shop/mail not found")
+	b.sees("h1", "mail has ended")
 	b.press("Overview")
 	b.sees("h1", "Cluster is healthy")
 }
@@ -124,9 +129,16 @@ func TestFailedSupervisorShowsCause(t *testing.T) {
 	b.sees("main", "shop is stopped. Applying starts it without its added children")
 	b.press("Overview")
 	b.press("shop/mail")
-	b.sees("h1", "Child shop/mail not found")
+	b.sees("h1", "mail has ended")
 	b.sees(".log", "cannot reach smtp.example.com:25")
 	b.sees(".runs", "crashed: exit status 1")
+
+	b.press("shop")
+	b.press("Logs")
+	b.sees(".log", "mail | cannot reach smtp.example.com:25")
+	b.press("shop")
+	b.confirm("Remove", "shop removed")
+	b.sees("h1", "Supervisor shop not found")
 }
 
 func TestNodeFailureAndRecovery(t *testing.T) {

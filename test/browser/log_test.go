@@ -7,8 +7,51 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp"
+	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/machine"
 )
+
+// download presses Download, and returns the value of an expression in which saved is the text of the file.
+func (b *tab) download(expression string) string {
+	b.t.Helper()
+	eval[bool](b, `(window.saved = undefined, URL.createObjectURL = (blob) => blob.text().then((text) => (window.saved = text)),
+		HTMLAnchorElement.prototype.click = function () { if (!this.download) HTMLElement.prototype.click.call(this) }, true)`)
+	b.press("Download")
+	b.until("the download", `window.saved !== undefined`)
+	return eval[string](b, expression)
+}
+
+func TestDownloadHasEveryNodeOrSaysWhatIsMissing(t *testing.T) {
+	t.Parallel()
+	c := start(t)
+	c.ask("POST", "/v1/supervisors", `{"name": "shop", "selector": "round_robin", "restart_intensity": {"max_restarts": 2, "within": "1h", "exceeded": "wait"},
+		"children": [`+command("loop", `echo "error on $SUPNODE_NODE"; exit 1`)+`]}`)
+	c.ask("POST", "/v1/supervisors", `{"name": "long", "children": [{"id": "w", "selector": {"node": "n1"}, "command": "/bin/sh",
+		"args": ["-c", "echo first; yes '' | head -n 1000000; echo last; exec sleep 1000"]}]}`)
+	b := open(t, c.page("n1")+"#/child/shop/loop")
+	b.until("three crashes", `document.querySelectorAll(".runs .error").length === 3`)
+	c.Contains(b.download(`saved`), "error on n1\n", "error on n2\n", "error on n3\n")
+
+	c.Kill("n3")
+	const missing = "[supnode] any output on node n3 is missing"
+	c.Contains(b.download(`saved`), "error on n1\n", "error on n2\n", missing)
+	b.visit("logs/shop")
+	c.Contains(b.download(`saved`), "==> loop <==", "error on n1\n", "error on n2\n", missing)
+
+	b.visit("child/long/w")
+	b.sees(".log", "last")
+	c.Contains(b.download(`saved.split("\n").filter((line) => /^(first|last)$/.test(line)).join()`), "first,last")
+}
+
+func TestDownloadSaysThatALogWasRotated(t *testing.T) {
+	t.Parallel()
+	needBrowser(t)
+	c := &testCluster{harness.Start(t, harness.Config{Binary: self(t), Nodes: 1, Settings: "exec: {logs: {max_size: 64KiB, max_files: 2}}"})}
+	c.ask("POST", "/v1/supervisors", `{"name": "shop", "children": [`+command("w", `seq 100000; echo last; exec sleep 1000`)+`]}`)
+	b := open(t, c.page("n1")+"#/child/shop/w")
+	b.sees(".log", "last")
+	c.Contains(b.download(`saved`), "[supnode] older output on node n1 may have been removed by rotation\n", "100000\nlast\n")
+}
 
 func TestOutputIsEscaped(t *testing.T) {
 	t.Parallel()
@@ -52,9 +95,7 @@ func TestLogOfASet(t *testing.T) {
 	c.ask("POST", "/v1/supervisors/shop/sets/web/scale", `{"count": 3}`)
 	b.sees(".log", "web.3 | on web.3")
 	b.until("only the set's lines, in order", `/^(web\.\d \| .*\n?){6}$/.test(document.querySelector(".log").innerText)`)
-	eval[bool](b, `(URL.createObjectURL = (blob) => blob.text().then((text) => (window.saved = text)), HTMLAnchorElement.prototype.click = () => {}, true)`)
-	b.press("Download")
-	b.until("all logs", `window.saved?.includes("==> web.3 <==\nTraceback\n  on web.3")`)
+	c.Contains(b.download(`saved`), "==> web.3 <==\nTraceback\n  on web.3")
 	b.visit("logs/shop")
 	b.sees(".log", "mail | mail")
 }
@@ -108,7 +149,5 @@ func TestLogPaneInManyWindows(t *testing.T) {
 	b.fill(".toolbar input", "LINE 1.")
 	b.sees(".log mark", "line 1.")
 	b.sees("main", "1 match in the last")
-	eval[bool](b, `(URL.createObjectURL = (blob) => blob.text().then((text) => (window.saved = text)), HTMLAnchorElement.prototype.click = () => {}, true)`)
-	b.press("Download")
-	b.until("the whole log", `window.saved?.startsWith("line 1.\n000") && saved.includes("line 20.")`)
+	c.Contains(b.download(`"START" + saved`), "STARTline 1.\n000", "line 20.")
 }

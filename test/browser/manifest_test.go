@@ -83,7 +83,7 @@ func TestEditRollBackAndResumeBehindProxy(t *testing.T) {
 	b.sees(".status-line", "2/2 ready")
 	c.ask("GET", "/v1/names/primary", "")
 	b.confirm("Stop", "app stopped")
-	b.confirm("Purge", "app purged")
+	b.confirm("Remove", "app removed")
 	b.sees("h1", "Supervisor app not found")
 }
 
@@ -98,7 +98,7 @@ func TestScaleAndCancelRollout(t *testing.T) {
 		b.press("Scale")
 		b.sees(".grid", "web "+count+"/"+count)
 	}
-	b.confirm("Restart", "app restarted")
+	b.confirm("Restart", "app: 3 restarted")
 	b.sees(".rollout", "Rolling restart succeeded")
 
 	b.press("Edit")
@@ -108,7 +108,9 @@ func TestScaleAndCancelRollout(t *testing.T) {
 	b.sees(".rollout", "0 of 3 children updated. Replacing web.")
 	b.until("the progress bar is at zero, not indeterminate", `document.querySelector(".rollout progress")?.position === 0`)
 	b.confirm("Cancel rollout", "cancelled")
-	b.visit("supervisor/app")
+	b.sees("[role=alert]", "was cancelled")
+	b.press("app")
+	b.press("Discard changes")
 	b.sees(".rollout", "Rollout cancelled")
 	b.sees(".status-line", "3/3 ready")
 }

@@ -154,6 +154,15 @@ func (b *tab) sees(within, text string) {
 	b.until(fmt.Sprintf("%q in %s", text, within), fmt.Sprintf(`[...document.querySelectorAll(%s)].some(e => e.checkVisibility() && e.innerText.replace(/\s+/g, " ").includes(%s))`, quote(within), quote(text)))
 }
 
+// lacks fails the test if an element that matches a selector shows text now.
+func (b *tab) lacks(within, text string) {
+	b.t.Helper()
+	shown := eval[string](b, `[...document.querySelectorAll(`+quote(within)+`)].map((e) => e.innerText).join("\n")`)
+	if strings.Contains(shown, text) {
+		b.t.Errorf("%s shows %q:\n%s", within, text, shown)
+	}
+}
+
 // press waits for an enabled button or link with the given text, and clicks it.
 func (b *tab) press(text string) {
 	b.t.Helper()

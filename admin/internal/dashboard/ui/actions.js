@@ -1,40 +1,68 @@
 // Buttons that change the cluster. Each appears only if the user's role allows its operation, and
 // states its effect before it runs.
 
-import { call, can } from "./api.js";
-import { button, checkbox, errorMessage, muted, select } from "./components.js";
+import { APIError, can } from "./api.js";
+import { button, checkbox, muted, select } from "./components.js";
 import { confirmAction } from "./dialog.js";
 import { h } from "./dom.js";
-import { childCount, count } from "./format.js";
+import { childCount, count, number } from "./format.js";
 import { isStale } from "./health.js";
-import { inTree, keyOf, notify, store, workers } from "./store.js";
+import { Overrides } from "./overrides.js";
+import { dryRun, Plan } from "./plan.js";
+import { inTree, keyOf, store, workers } from "./store.js";
 
 /**
  * Returns a button for the operation op with the path parameters args. done is the success message,
- * or a function of the response. input creates the dialog's form: {fields, ready, options}.
+ * or a function of the response. input(overrides) creates the dialog's form: {fields, ready, options, plan}.
+ * perform(write, overrides), if given, sends the requests and returns the response.
  */
-export function action({ op, args, label, target, text, danger, dismiss, done, input = () => ({}) }) {
+export function action({ op, args, label, target, text, danger, dismiss, done, perform, input = () => ({}) }) {
   const open = () => {
-    const { fields, ready, options } = input();
+    const overrides = new Overrides(op);
+    const { fields, ready, options = () => ({}), plan } = input(overrides);
+    const send = (write) => write(op, args, { ...options(), query: { ...options().query, ...overrides.chosen } });
+    const run = async (write) => {
+      try {
+        const result = await (perform ?? send)(write, overrides.chosen);
+        return typeof done === "function" ? done(result) : done;
+      } catch (error) {
+        if (error instanceof APIError) plan?.restart(); // otherwise the outcome is unknown, and a retry must be identical
+        throw error.code === "etag_mismatch" ? new Error("Nothing was done, because the app has changed. Review the updated plan.") : overrides.offerFor(error);
+      }
+    };
     confirmAction({
-      title: `${label} ${target}`, text, label, danger, dismiss, fields, ready,
-      run: (write) => write(op, args, options?.()).then((result) => (typeof done === "function" ? done(result) : done)),
+      title: `${label} ${target}`, text, danger, dismiss, ready, run,
+      label: () => (plan?.isOutdated ? `${label} anyway` : label),
+      fields: () => [
+        plan?.isOutdated && h("p", { key: "outdated", class: "warning", role: "alert" }, "The app has changed since you opened this dialog."),
+        fields?.(), overrides.fields(),
+      ],
     });
   };
   return can(op) && button(label, open, { class: danger && "danger", disabled: isStale() });
 }
 
-/** A form that starts with a dry run and passes its result to fields, ready and options. */
-export function dryRunInput(op, args, body, { fields, ready, options }) {
-  let plan;
-  let failure;
-  call(op, args, { body, query: { dry_run: true } }).then((result) => (plan = result), (error) => (failure = error)).then(notify);
-  return {
-    fields: () => errorMessage(failure) || (plan ? fields(plan) : h("p", {}, "Planning…")),
-    ready: () => plan !== undefined && ready(plan),
-    options: () => options(plan),
-  };
+/** Returns the button for a rolling restart of a supervisor, or of one of its sets. */
+export function restartAction(supervisor, set) {
+  const target = set ? `${supervisor}/${set}` : supervisor;
+  const op = "restart-supervisor";
+  return action({
+    op, label: "Restart", target,
+    text: "The running children restart in batches. The rollout stops if a restarted child fails.",
+    perform: (write, overrides) => write(op, [supervisor], { body: JSON.stringify({ set, ...overrides }) }),
+    done({ total, done, skipped }) {
+      if (total === 0) throw new Error(`Nothing was restarted, because ${target} has no running children.`);
+      if (done === 0) throw new Error("Nothing was restarted, because the children have stopped or no node is eligible to run them again.");
+      return `${target}: ${number(done)} restarted${skipped ? `, ${number(skipped)} skipped` : ""}`;
+    },
+  });
 }
+
+/** Returns the button that deletes a stopped app, or the record of a failed first apply. */
+export const removeAction = (name, hasState) => action({
+  op: "purge-supervisor", args: [name], label: "Remove", target: name, danger: true, done: `${name} removed`,
+  text: `${hasState ? `${name} has saved state. ` : ""}Its specs, checkpoints and manifest history are deleted, and its volumes are kept. This cannot be undone.`,
+});
 
 const fixed = (options) => () => ({ options: () => options });
 
@@ -68,7 +96,7 @@ export function childActions(c) {
     c.status === "running" && c.behavior === "exec" && action({ ...common, op: "signal-child", label: "Signal", input: signalChoice,
       text: "The signal goes to the command's main process. If the command exits, its restart policy applies.", done: `Signal sent to ${target}` }),
     !c.per_node && action({ ...common, op: "terminate-child", label: "Remove", danger: true, done: `${target} removed`,
-      text: "The child is stopped, and its spec, names and checkpoint are deleted. This cannot be undone." }),
+      text: "The child is stopped, and its spec, names and checkpoint are deleted, with all state that is saved below it. This cannot be undone." }),
   ];
 }
 
@@ -81,15 +109,13 @@ export function supervisorActions(s) {
     return hasVersion3() && [
       action({ ...common, op: "resume-supervisor", label: "Resume", done: `${s.name} resumed`,
         text: "The supervisor starts again with its retained children and checkpoints." }),
-      action({ ...common, op: "purge-supervisor", label: "Purge", danger: true, done: `${s.name} purged`,
-        text: "The supervisor's specs, checkpoints and manifest history are deleted. This cannot be undone." }),
+      removeAction(s.name, s.has_state),
     ];
   }
   const retention = hasVersion3() ? "Temporary children are deleted; Resume restores the others with their checkpoints."
     : "Their specs and checkpoints are deleted.";
   return [
-    hasVersion3() && action({ ...common, op: "restart-supervisor", label: "Restart", done: `${s.name} restarted`, input: fixed({ body: "{}" }),
-      text: "The children restart in batches. The rollout stops if a restarted child fails." }),
+    hasVersion3() && restartAction(s.name),
     action({ ...common, op: "stop-supervisor", label: "Stop", danger: true, done: `${s.name} stopped`,
       input: fixed({ query: { reason: "stopped in the dashboard" } }),
       text: `This stops ${childCount(workers().filter((c) => inTree(c.supervisor, s.name)).length)} and releases their names. ${retention}` }),
@@ -108,8 +134,8 @@ export function nodeActions(n) {
     !agent && demoteAction(n),
     n.drained && action({ ...common, op: "undrain-node", label: "Undrain", done: `${n.name} accepts children again`,
       text: "The node accepts children again. Use Rebalance to move children back." }),
-    up && action({ ...common, op: "drain-node", label: "Drain", done: `${n.name} is draining`,
-      text: `This moves ${childCount(n.child_count)} to other nodes in batches; any that cannot move keep running. `
+    up && action({ ...common, op: "drain-node", label: "Drain", done: `The drain of ${n.name} has begun`,
+      text: "Children that can run elsewhere move in batches. The others keep running, and this page then lists them. "
         + `${n.name} accepts no children until it is undrained, even after a restart.` }),
     n.status === "down" && (n.child_count > 0 || n.orphans?.length > 0) && action({ ...common, op: "release-node", label: "Release",
       danger: true, done: `${n.name} released`,
@@ -142,11 +168,15 @@ export const rebalanceAction = () => action({
   done: (result) => `${count(result.moves.length, "move")} started`,
 });
 
-const rebalancePreview = () => dryRunInput("rebalance", [], undefined, {
-  ready: ({ moves }) => moves.length > 0,
-  fields: ({ moves }) => moveList(moves),
-  options: ({ moves }) => ({ query: { max: moves.length } }),
-});
+function rebalancePreview(overrides) {
+  const plan = new Plan("rebalance", [], overrides, dryRun);
+  return {
+    plan,
+    ready: () => plan.result?.moves.length > 0,
+    fields: () => plan.render(({ moves }) => moveList(moves)),
+    options: () => ({ query: { max: plan.result.moves.length } }),
+  };
+}
 
 const moveList = (moves) => (moves.length === 0 ? h("p", {}, "The cluster is already balanced.") : [
   h("p", {}, `${childCount(moves.length)} would move:`),

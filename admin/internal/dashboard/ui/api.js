@@ -85,20 +85,26 @@ export const isUncertain = (error) => !(error instanceof APIError) || error.code
 
 /**
  * Returns a function like call for one user action. It never retries by itself, because the user
- * may have changed their mind. After an uncertain failure, a manual retry reuses the idempotency key.
+ * may have changed their mind. After an uncertain failure, a retry of the same request reuses its idempotency key.
  */
 export function writer() {
-  let key;
+  const keys = new Map(); // by request
   return async (id, args, options = {}) => {
-    key ??= crypto.getRandomValues(new Uint32Array(4)).join("-"); // randomUUID requires HTTPS
+    const input = JSON.stringify([id, args, options]);
+    if (!keys.has(input)) keys.set(input, crypto.getRandomValues(new Uint32Array(4)).join("-")); // randomUUID requires HTTPS
     try {
       return await call(id, args, {
-        ...options, query: { timeout: "3s", ...options.query }, headers: { ...options.headers, "Idempotency-Key": key },
+        ...options, query: { timeout: "3s", ...options.query }, headers: { ...options.headers, "Idempotency-Key": keys.get(input) },
       });
     } catch (error) {
       if (isUncertain(error)) throw new Error(`${error.message}. The change may still take effect; retrying is safe.`);
-      if (error.code !== "no_leader" && error.code !== "busy") key = undefined;
+      if (error.code !== "no_leader" && error.code !== "busy") keys.delete(input);
       throw error;
     }
   };
+}
+
+/** Returns undefined for a 404, and throws any other error. */
+export function unlessMissing(error) {
+  if (error.status !== 404) throw error;
 }

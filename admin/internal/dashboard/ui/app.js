@@ -1,7 +1,7 @@
 // The entry point: page frame, routing and rendering.
 //
 // A view is a function (names, signal) that returns {title, render, afterRender}. names come from the
-// route, and signal aborts when the user leaves the view.
+// route, and signal aborts when the user leaves the view. An editor also has hasUnsavedText and discard.
 
 import { can, token } from "./api.js";
 import { backupsView } from "./backups.js";
@@ -9,9 +9,9 @@ import { bundlesView } from "./bundles.js";
 import { childView } from "./child.js";
 import { childrenView } from "./children.js";
 import { button, icon, notFound, pageHeader } from "./components.js";
-import { clearToast } from "./dialog.js";
+import { clearToast, confirmAction } from "./dialog.js";
 import { h, render } from "./dom.js";
-import { editorView } from "./editor.js";
+import { drafts, editorView } from "./editor.js";
 import { eventsView } from "./events.js";
 import { clock } from "./format.js";
 import { headline, isStale, isUnreachable } from "./health.js";
@@ -50,7 +50,7 @@ const loadingView = () => ({ title: "Loading", render: () => pageHeader("", "Loa
 const notFoundView = () => ({ title: "Not found", render: () => notFound("Page") });
 const currentTab = () => tabs.find((tab) => Object.hasOwn(tab.views, currentRoute().view));
 
-let mounted; // {create, session, lifetime, view}
+let mounted; // {create, session, lifetime, view, hash}
 
 function viewToShow() {
   if (store.connection === "unauthorized") return loginView;
@@ -66,12 +66,35 @@ function mount() {
     render(dialog);
   }
   const [create, lifetime] = [viewToShow(), new AbortController()];
-  mounted = { create, lifetime, session: store.session, view: create(currentRoute().names, lifetime.signal) };
+  mounted = { create, lifetime, session: store.session, hash: location.hash, view: create(currentRoute().names, lifetime.signal) };
   render(element("main"));
   scrollTo(0, 0);
 }
 
+/** Calls leave at once, or after the user has given up the view's unsaved text. */
+function askToLeave(leave) {
+  const { view } = mounted;
+  if (!view.hasUnsavedText?.()) return leave();
+  const run = () => {
+    view.discard();
+    leave();
+  };
+  confirmAction({ title: "Leave the editor", text: "Your changes are not applied.", label: () => "Discard changes", dismiss: "Keep editing", danger: true, local: true, run });
+}
+
+/** Undoes a navigation that would lose text, and asks first. It reports whether the view has such text. */
+function keepUnsavedText() {
+  if (!mounted?.view.hasUnsavedText?.()) return false;
+  const { hash } = location;
+  if (hash !== mounted.hash) {
+    history.replaceState(null, "", mounted.hash);
+    askToLeave(() => (location.hash = hash));
+  }
+  return true;
+}
+
 function update() {
+  keepUnsavedText(); // a frame can precede the hashchange event
   if (mounted?.session !== store.session || mounted.create !== viewToShow()) mount();
   const { view } = mounted;
   const status = headline();
@@ -104,11 +127,12 @@ const navigation = (status) => [
   h("nav", { "aria-label": "Views" }, tabs.filter((tab) => tab.visible?.() ?? true)
     .map((tab) => h("a", { key: tab.label, href: tab.href, "aria-current": tab === currentTab() && "page" }, tab.label))),
   h("button", { type: "button", class: "find", onclick: openSearch, "aria-keyshortcuts": "/" }, "Search", h("kbd", {}, "/")),
-  token.get() && button("Log out", logOut, { class: "plain", title: `${store.access.token ?? "Token"} (${store.access.role})` }),
+  token.get() && button("Log out", () => askToLeave(logOut), { class: "plain", title: `${store.access.token ?? "Token"} (${store.access.role})` }),
 ];
 
 function logOut() {
   token.set("");
+  drafts.clear();
   connect();
 }
 
@@ -135,7 +159,12 @@ document.querySelector(".skip").onclick = (e) => {
   element("main").focus();
 };
 
+addEventListener("beforeunload", (e) => {
+  if (mounted?.view.hasUnsavedText?.()) e.preventDefault();
+});
+
 addEventListener("hashchange", () => {
+  if (keepUnsavedText()) return;
   mount();
   update();
   element("main").querySelector("h1")?.focus({ preventScroll: true });

@@ -2,7 +2,7 @@
 
 import { can, get, stale } from "./api.js";
 import { backupState } from "./backups.js";
-import { abbreviated, badge, empty, facts, intensityMeter, muted, nodeLink, section, supervisorLink, withCode } from "./components.js";
+import { abbreviated, badge, facts, intensityMeter, muted, nodeLink, nothing, section, supervisorLink, withCode } from "./components.js";
 import { h } from "./dom.js";
 import { age, bytes, capitalize, clock, duration, parseDuration } from "./format.js";
 import { hasFailed, isStale, kindLevel, supervisorStatusOf } from "./health.js";
@@ -60,13 +60,14 @@ export function appList() {
   const all = [...store.supervisors.values()].filter((s) => isTopLevel(s) && (s.status !== "stopped" || hasFailed(s)));
   return section("Apps", h("a", { href: link.children() }, "All children"),
     all.length > 0 ? table("Apps", columns, all.sort((a, b) => (a.name < b.name ? -1 : 1)).slice(0, maxApps), (s) => s.name)
-      : empty("No apps are running. ", can("apply-manifest") && h("a", { href: link.editor() }, "Apply a manifest")),
+      : nothing("No apps are running. ", can("apply-manifest") && h("a", { href: link.editor() }, "Apply a manifest")),
     all.length > maxApps && h("p", { class: "more" }, h("a", { href: link.children() }, `and ${all.length - maxApps} more`)),
     adviceList(all));
 }
 
 /** Viewers cannot read the history, so they see only what the last rollout reveals. */
-function lastDeploy({ rollout, started_at: started }, revision) {
+function lastDeploy({ rollout, mixed_versions: mixed, started_at: started }, revision) {
+  if (mixed && (rollout?.kind !== "apply" || rollout.status === "succeeded")) return "incomplete"; // a scale or a restart has replaced its record
   if (rollout?.kind === "apply" && (!revision || rollout.status !== "succeeded")) return `${when(rollout.started_at)}, ${rollout.status}`;
   if (revision) return `${when(revision.time)}, revision ${revision.revision}${revision.by ? ` by ${revision.by}` : ""}`;
   return !rollout && Date.parse(started) > 0 && when(started);

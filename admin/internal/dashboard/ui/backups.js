@@ -6,6 +6,7 @@ import { badge, empty, errorMessage, muted, pageHeader, select, withCode } from 
 import { h } from "./dom.js";
 import { bytes, clock, sanitize } from "./format.js";
 import { kindLevel } from "./health.js";
+import { Plan } from "./plan.js";
 import { resource } from "./poll.js";
 import { notify, store } from "./store.js";
 import { sorted, table } from "./table.js";
@@ -27,35 +28,34 @@ const runAction = (b) => action({
 });
 
 /** A form that chooses a backup and a node, and shows the plan for them. */
-function restoreInput(volume) {
+function restoreInput(volume, overrides) {
   const request = { volume, at: "", node: "" };
+  const plan = new Plan("restore-volumes", [], overrides, () => ({ body: JSON.stringify({ ...request, dry_run: true }) }));
   let backups = [];
-  let outcome = {};
   const replan = (change) => {
-    const latest = (outcome = {});
-    call("restore-volumes", [], { body: JSON.stringify({ ...Object.assign(request, change), dry_run: true }) })
-      .then((plan) => (latest.plan = plan), (error) => (latest.error = error)).then(notify);
-    notify();
+    Object.assign(request, change);
+    plan.update();
   };
   call("list-backup-history", [], { query: { name: volume } }).then((list) => (backups = list.backups.slice(0, maxRows)), () => {}).then(notify);
-  replan({});
-  const describe = (plan) => h("ul", {},
-    plan.volumes.map((v) => h("li", {}, `${v.backup.name}: backup of ${clock(v.backup.time)}, restored on ${v.node}`)),
-    plan.children && h("li", {}, `${plan.children.join(", ")} will be stopped and started again`),
-    plan.warnings?.map((warning) => h("li", {}, withCode(warning))));
+  const describe = ({ volumes, children, warnings }) => h("ul", {},
+    volumes.map((v) => h("li", {}, `${v.backup.name}: backup of ${clock(v.backup.time)}, restored on ${v.node}`)),
+    children && h("li", {}, `${children.join(", ")} will be stopped and started again`),
+    warnings?.map((warning) => h("li", {}, withCode(warning))));
+  const choice = (label, ...rest) => h("label", { key: label, class: "option" }, label, select(label, ...rest));
   return {
+    plan,
     fields: () => [
-      select("Backup", [["", "Newest backup"], ...backups.map((b) => [b.id, `${clock(b.time)} (${bytes(b.size)})`])], request.at, (at) => replan({ at })),
-      select("Node", [["", "The volume's node"], ...[...store.nodes.keys()].map((name) => [name, name])], request.node, (node) => replan({ node })),
-      errorMessage(outcome.error) || (outcome.plan ? describe(outcome.plan) : h("p", {}, "Planning…")),
+      choice("Backup", [["", "Newest backup"], ...backups.map((b) => [b.id, `${clock(b.time)}, ${bytes(b.size)} (${b.id})`])], request.at, (at) => replan({ at })),
+      choice("Node", [["", "The volume's node"], ...[...store.nodes.keys()].map((name) => [name, name])], request.node, (node) => replan({ node })),
+      plan.render(describe),
     ],
-    ready: () => outcome.plan !== undefined,
-    options: () => ({ body: JSON.stringify({ ...request, plan: outcome.plan.id }) }),
+    ready: () => plan.result !== undefined,
+    options: () => ({ body: JSON.stringify({ ...request, plan: plan.result.id }) }),
   };
 }
 
 const restoreAction = (b) => action({
-  op: "restore-volumes", label: "Restore", target: b.name, danger: true, done: `${b.name} was restored`, input: () => restoreInput(b.name),
+  op: "restore-volumes", label: "Restore", target: b.name, danger: true, done: `${b.name} was restored`, input: (overrides) => restoreInput(b.name, overrides),
   text: "The restored data lacks all later writes. The former copy stays on its disk.",
 });
 

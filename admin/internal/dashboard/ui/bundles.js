@@ -27,7 +27,7 @@ export function bundlesView(_names, signal) {
         pageHeader("", "Bundles"),
         errorMessage(latest.error),
         table("Bundles", columns, all.slice(0, maxRows), (b) => b.digest),
-        empty(all.length > maxRows && `Showing ${maxRows} of `, `${count(all.length, "bundle")}. Upload files with supnode apply or supnode bundles put.`),
+        latest.value && empty(all.length > maxRows && `Showing ${maxRows} of `, `${count(all.length, "bundle")}. Upload files with supnode apply or supnode bundles put.`),
       ];
     },
   };

@@ -12,7 +12,7 @@ import { LogPane } from "./log.js";
 import { resource } from "./poll.js";
 import { link } from "./routes.js";
 import { scheduleActions, scheduleSection } from "./schedules.js";
-import { commandOf, eventsOf, store } from "./store.js";
+import { commandOf, eventsOf, exitNodeOf, store } from "./store.js";
 import { usageCharts } from "./usage.js";
 
 const maxRuns = 12;
@@ -31,12 +31,13 @@ export function childView([supervisor, id], signal) {
       const c = store.children.get(key);
       const runs = runsOf(key);
       const logSection = () => can("read-logs") && log.render([...new Set(runs.flatMap((r) => r.node ?? []))].sort());
-      if (!c) return [notFound(`Child ${key}`), runs.length > 0 && [logSection(), runList(runs), events()]];
+      if (!c && (runs.length === 0 || isStale())) return [notFound(`Child ${key}`), runs.length > 0 && logSection()];
+      if (!c) return [pageHeader(["Former child of ", supervisorLink(supervisor)], `${id} has ended`), logSection(), runList(runs), events()];
       return [
         pageHeader(["Child of ", supervisorLink(supervisor)], id, scheduleActions(c),
           c.replica_of && c.behavior === "exec" && can("read-logs") && linkButton("Logs of all replicas", link.logs(supervisor, c.replica_of)), childActions(c)),
         statusLine(c),
-        c.last_exit && lastExit(c.last_exit),
+        c.last_exit && lastExit(c.last_exit, exitNodeOf(c)),
         c.behavior === "exec" && [logSection(), charts()],
         h("div", { class: "columns" }, c.schedule ? schedule() : runList(runs, c),
           h("div", {}, checkpoint.value && section("Checkpoint", "", h("pre", { class: "checkpoint", tabindex: 0 }, sanitize(checkpoint.value))), spec(c))),
@@ -50,15 +51,15 @@ function statusLine(c) {
   const status = statusOf(c);
   if (isStale()) return h("p", { class: "status-line" }, badge(status), muted(` (last known status: ${c.status})`));
   return [
-    h("p", { class: "status-line" }, badge(status), c.node && [" on ", nodeLink(c.node)],
+    h("p", { class: "status-line" }, badge(status), c.node && [status.label === c.status ? " on " : ", now on ", nodeLink(c.node)],
       status.times > 1 && `, ${count(status.times, "crash", "crashes")}`, ` ${since(status.since ?? (c.status === "running" && c.started_at))}`),
     c.retry_at && h("p", { class: "muted" }, `Next start in ${duration(-age(c.retry_at))}.`),
     status.detail && !("output" in status) && h("p", {}, withCode(status.detail)),
   ];
 }
 
-const lastExit = (exit) => h("section", { key: "exit", class: "exit", "aria-label": "Last exit" },
-  h("p", {}, muted(`Last exit at ${clock(exit.at)}: `), describeExit(exit)),
+const lastExit = (exit, node) => h("section", { key: "exit", class: "exit", "aria-label": "Last exit" },
+  h("p", {}, muted(`Last exit at ${clock(exit.at)}`, node && [" on ", nodeLink(node)], ": "), describeExit(exit)),
   exit.detail?.includes("\n") && h("pre", { tabindex: 0 }, sanitize(exit.detail)),
   exit.output && h("pre", {}, sanitize(exit.output)));
 

@@ -2,6 +2,7 @@
 
 import { h } from "./dom.js";
 import { age, count, duration, parseDuration } from "./format.js";
+import { isStale } from "./health.js";
 import { link, param, setParam } from "./routes.js";
 import { childrenOf } from "./store.js";
 
@@ -17,7 +18,16 @@ const shapes = {
 export const icon = (level) => h("svg", { viewBox: "0 0 16 16", class: `icon ${level}`, "aria-hidden": "true" }, shapes[level]);
 export const badge = ({ level, label }) => h("span", { class: `state ${level}` }, icon(level), label);
 
-export const childLink = (supervisor, id) => h("a", { href: link.child(supervisor, id), class: "name" }, `${supervisor}/${id}`);
+const [longName, idEnd, pathEnd, maxEnd] = [12, 4, 8, 12];
+
+/** Splits a name, so that a row can shorten its middle. Its end tells the replicas of a set apart. */
+export function shortenable(name) {
+  if (name.length <= longName) return name;
+  const end = Math.min(maxEnd, Math.max(name.includes("/") ? pathEnd : idEnd, name.match(/(\.\d+|@[^@/]+)$/)?.[0].length ?? 0));
+  return [h("span", { class: "start", style: { "--end": String(end) } }, name.slice(0, -end)), name.slice(-end)];
+}
+
+export const childLink = (supervisor, id) => h("a", { href: link.child(supervisor, id), class: "name" }, shortenable(`${supervisor}/${id}`));
 export const nodeLink = (name) => name && h("a", { href: link.node(name), class: "name" }, name);
 export const supervisorLink = (name) => h("a", { href: link.supervisor(name), class: "name" }, name);
 
@@ -31,6 +41,9 @@ export const abbreviated = (name) => h("code", { title: name }, name.replace(/(s
 export const withCode = (text = "") => text.split(/`([^`\n]+)`/).map((part, i) => (i % 2 === 1 ? h("code", {}, part) : part));
 
 export const empty = (...text) => h("p", { class: "empty" }, text);
+
+/** Says that there is nothing to list, unless the node cannot know that. */
+export const nothing = (...text) => empty(isStale() ? "The current state is unknown." : text);
 
 export const checkbox = (label, checked, onchange) => h("label", { class: "option" },
   h("input", { type: "checkbox", checked, onchange: (e) => onchange(e.target.checked) }), label);
@@ -51,7 +64,7 @@ export const pageHeader = (kind, title, ...actions) => h("header", { class: "tit
 export const section = (title, tools, ...content) => h("section", { key: title, "aria-label": title },
   h("div", { class: "head" }, h("h2", {}, title), tools), content);
 
-export const notFound = (what) => [pageHeader("", `${what} not found`), h("p", {}, h("a", { href: link.overview() }, "Back to the overview"))];
+export const notFound = (what) => [pageHeader("", isStale() ? `${what}: status unknown` : `${what} not found`), h("p", {}, h("a", { href: link.overview() }, "Back to the overview"))];
 
 export function errorMessage(error) {
   if (!error) return "";

@@ -14,10 +14,10 @@ let toastTimer;
 
 /**
  * Asks before an action. run(write) performs it and returns a message. fields renders extra content,
- * and ready reports whether the action can be confirmed yet.
+ * label the text of the button, and ready reports whether the action can be confirmed yet. A local action needs no leader.
  */
-export function confirmAction({ title, text, label, danger, dismiss = "Cancel", run, fields = () => "", ready = () => true }) {
-  current = { title, text, label, danger, dismiss, run, fields, ready, write: writer(), sent: false, busy: false };
+export function confirmAction({ title, text, label, danger, local, dismiss = "Cancel", run, fields = () => "", ready = () => true }) {
+  current = { title, text, label, danger, local, dismiss, run, fields, ready, write: writer(), sent: false, busy: false };
   render(dialog);
   render(dialog, form(current));
   dialog.showModal();
@@ -27,19 +27,20 @@ export function confirmAction({ title, text, label, danger, dismiss = "Cancel", 
 
 subscribe(() => dialog.open && render(dialog, form(current)));
 
-const canSubmit = (action) => !action.busy && !isStale() && action.ready();
+const isUnavailable = (action) => !action.local && isStale();
+const canSubmit = (action) => !action.busy && !isUnavailable(action) && action.ready();
 
 const form = (action) => h("form", { onsubmit: (event) => submit(event, action) },
   h("h2", { id: "confirm-title" }, action.title),
   h("p", {}, action.text),
   action.fields(),
   action.busy && h("p", { class: "muted", role: "status" }, "The request has been sent. Closing this dialog does not cancel it."),
-  !action.busy && isStale() && h("p", { class: "failed" }, "Changes are unavailable until the leader can be reached."),
+  !action.busy && isUnavailable(action) && h("p", { class: "failed" }, "Changes are unavailable until the leader can be reached."),
   errorMessage(action.error),
   h("div", { class: "buttons" },
     button(action.sent ? "Close" : action.dismiss, () => dialog.close()),
     h("button", { type: "submit", class: action.danger ? "danger" : "primary", disabled: !canSubmit(action) },
-      action.busy ? "Working…" : action.label)));
+      action.busy ? "Working…" : action.label())));
 
 async function submit(event, action) {
   event.preventDefault();
@@ -49,7 +50,8 @@ async function submit(event, action) {
   const { signal } = store.session;
   const visible = () => dialog.open && current === action;
   try {
-    showToast(await action.run(action.write));
+    const message = await action.run(action.write);
+    if (message) showToast(message, message.includes(warningMark));
     if (visible()) dialog.close();
   } catch (error) {
     action.error = error;
@@ -59,6 +61,11 @@ async function submit(event, action) {
   refreshNow();
   notify();
 }
+
+const warningMark = ". Warning: ";
+
+/** Adds the server's warnings to a message. */
+export const withWarnings = (message, warnings = []) => [message, ...warnings].join(warningMark);
 
 /** Shows a message for a few seconds, or until it is dismissed if sticky. */
 export function showToast(text, sticky) {

@@ -8,7 +8,7 @@ const actions = {
   create: ["ok", () => "Create the supervisor"],
   start: ["ok", (child) => `Start ${child}`],
   restart: ["warn", (child) => `Restart ${child}`],
-  stop: ["error", (child) => `Remove ${child} with its names`],
+  stop: ["error", (child) => `Remove ${child}`],
   set: ["busy", (child) => `Update ${child ?? "the supervisor"} without a restart`],
   reorder: ["busy", () => "Change the start order without a restart"],
 };
@@ -22,7 +22,7 @@ const valueLine = (tag, sign, field, value) => value !== undefined && value !== 
 
 /** Lists changes. Children with an identical change, such as replicas, share an entry. */
 function changeList(changes) {
-  const groups = Map.groupBy(changes, (c) => JSON.stringify({ ...c, child: c.action === "stop" ? c.child : Boolean(c.child) }));
+  const groups = Map.groupBy(changes, (c) => JSON.stringify({ ...c, child: Boolean(c.child) }));
   return h("ul", { class: "changes" }, [...groups.values()].map((group) => {
     const [change] = group;
     const [level, describe] = actions[change.action] ?? ["busy", (child) => `${change.action} ${child ?? ""}`];
@@ -37,7 +37,7 @@ export const planDetails = (plan) => [
   changeList(plan.changes),
   plan.schedules?.map(({ child, next }) => h("p", { class: "empty" }, `Next runs of ${child}: ${next?.map(clock).join("; ") || "none"}`)),
   plan.warnings?.map((warning) => h("p", { class: "warning" }, "Warning: ", withCode(sanitize(warning)))),
-  plan.refused && h("p", { class: "failed", role: "alert" }, `This change would be rejected: ${sanitize(plan.refused)}`),
+  plan.refused && h("p", { class: "failed", role: "alert" }, "This change would be rejected: ", withCode(sanitize(plan.refused))),
 ];
 
 export const isApplicable = (plan) => plan?.changes.length > 0 && !plan.refused;

@@ -12,6 +12,9 @@ function flat(children) {
     .map((k) => (typeof k === "object" ? k : String(k)));
 }
 
+/** Returns the text that some content would show. */
+export const textOf = (content) => flat([content]).map((v) => (typeof v === "string" ? v : textOf(v.children))).join("");
+
 /** Updates the children of parent to match, touching only what differs. */
 export function render(parent, ...children) {
   const next = flat(children);

@@ -47,8 +47,10 @@ const types = {
 function recovery(e) {
   const failure = failovers().byEvent.get(e.id);
   if (!failure?.affected) return "";
-  const outcome = failure.missing > 0 ? `${number(failure.missing)} not restarted` : `recovered ${preciseDuration(failure.recovery)} after detection`;
-  return ` with ${childCount(failure.affected)} (${outcome})`;
+  const { affected, recovered, missing } = failure;
+  const restarts = `${recovered < affected ? `${number(recovered)} ` : ""}recovered ${preciseDuration(failure.recovery)} after detection`;
+  const outcome = missing > 0 ? `${number(missing)} not restarted` : recovered > 0 && restarts;
+  return ` with ${childCount(affected)}${outcome ? ` (${outcome})` : ""}`;
 }
 
 export function levelOf(e) {
@@ -67,13 +69,16 @@ export function summarize(events, limit) {
   const byChild = new Map();
   for (const event of events.toReversed()) {
     if (event.type === "child_migrated") continue; // its restart is listed
-    const kind = event.child ? `${event.type} ${event.reason} ${exitCause(event)} ${event.supervisor}` : event.id;
+    const kind = event.child ? `${event.type} ${event.reason} ${exitCause(event)} ${event.supervisor} ${event.node}` : event.id;
     const repeated = byChild.get(`${kind} ${event.child}`);
     let line = repeated ?? byKind.get(kind);
     if (repeated) {
       line.times++;
     } else if (!line || Date.parse(line.since) - Date.parse(event.time) > burstGap) {
-      if (lines.length === limit) break;
+      if (lines.length === limit) {
+        if (lines.every((l) => Date.parse(l.since) - Date.parse(event.time) > burstGap)) break;
+        continue; // the bursts that are listed must be counted to their end
+      }
       line = { event, children: new Set(), times: 1 };
       lines.push(line);
       byKind.set(kind, line);

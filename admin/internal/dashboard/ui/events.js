@@ -1,11 +1,11 @@
 // The event list, and the event section of detail pages.
 
-import { button, empty, errorMessage, icon, pageHeader, searchField, section } from "./components.js";
-import { h } from "./dom.js";
+import { button, empty, errorMessage, icon, nothing, pageHeader, searchField, section } from "./components.js";
+import { h, textOf } from "./dom.js";
 import { describeEvent, levelOf } from "./event-text.js";
 import { clock } from "./format.js";
 import { param, setParam } from "./routes.js";
-import { eventKey, notify, store } from "./store.js";
+import { notify, store } from "./store.js";
 import { loadOlderEvents } from "./sync.js";
 import { virtualList } from "./virtual-list.js";
 
@@ -22,7 +22,7 @@ export function eventSection(matches) {
   return () => {
     const events = store.events.filter(matches);
     return section("Events", "",
-      events.length === 0 ? empty("No recent events.") : h("ol", { class: "events" }, events.slice(-limit).reverse().map((e) => eventRow(e))),
+      events.length === 0 ? nothing("No recent events.") : h("ol", { class: "events" }, events.slice(-limit).reverse().map((e) => eventRow(e))),
       events.length > limit && button("Show more", showMore));
   };
 }
@@ -36,13 +36,21 @@ export const categories = {
 
 const selectedCategories = () => Object.keys(categories).filter((name) => param("type").split(",").includes(name));
 
+const searchTexts = new WeakMap();
+
+/** Returns the words that an event's row shows, and the API's names of its type and reason. */
+function searchText(e) {
+  if (!e.child || !searchTexts.has(e)) { // the text of a node's failure changes
+    searchTexts.set(e, [clock(e.time), textOf(describeEvent(e)), e.type, e.reason].join(" ").toLowerCase());
+  }
+  return searchTexts.get(e);
+}
+
 function filteredEvents() {
   const selected = selectedCategories();
   const words = param("q").toLowerCase().split(/\s+/).filter(Boolean);
-  const text = (e) => [e.type, e.child ? eventKey(e) : e.supervisor, e.node, e.from_node, e.to_node, e.leader, e.by, e.reason, e.cause, e.exit]
-    .join(" ").toLowerCase();
   return store.events.filter((e) => (selected.length === 0 || selected.some((name) => categories[name].matches(e)))
-    && words.every((word) => text(e).includes(word))).reverse();
+    && words.every((word) => searchText(e).includes(word))).reverse();
 }
 
 function categoryButton([name, { label }]) {
@@ -69,9 +77,9 @@ export function eventsView([text], signal) {
       return [
         pageHeader("", "Events"),
         h("div", { class: "filters" }, searchField("Filter events"), Object.entries(categories).map(categoryButton)),
-        events.length === 0 && empty("No matching events."),
+        events.length === 0 && nothing("No matching events."),
         virtualList({ key: "list", role: "list", class: "rows events", "aria-label": "Events, newest first" },
-          (e, i) => eventRow(e, { role: "listitem", "aria-posinset": i + 1, "aria-setsize": events.length }), (created) => (list = created)),
+          (e, i) => eventRow(e, { role: "listitem", title: textOf(describeEvent(e)), "aria-posinset": i + 1, "aria-setsize": events.length }), (created) => (list = created)),
         older.exhausted || store.events[0]?.id === 1 ? empty("No older events.") : button("Load older events", loadOlder),
         errorMessage(older.error),
       ];

@@ -5,7 +5,7 @@ import { h } from "./dom.js";
 import { age, capitalize, childCount, count, describeExit, duration, humanize, number, parseDuration, sanitize } from "./format.js";
 import { causesOfProblems } from "./lost-hosts.js";
 import { link } from "./routes.js";
-import { childrenOf, inTree, isTopLevel, keyOf, lastNodeOf, memo, store, workers } from "./store.js";
+import { childrenOf, exitNodeOf, inTree, isTopLevel, keyOf, memo, store, workers } from "./store.js";
 
 const recentCrash = 60_000; // the server's definition of "crashing"
 const electionGrace = 1500;
@@ -14,7 +14,7 @@ export const isUnreachable = () => store.connection === "lost";
 export const isLeaderless = () => store.loaded && !store.status.leader && Date.now() - (store.leaderSeenAt ?? 0) > electionGrace;
 
 /** Reports whether the store may be out of date, in which case nothing is shown as healthy. */
-export const isStale = () => isUnreachable() || isLeaderless();
+export const isStale = () => isUnreachable() || isLeaderless() || (store.loaded && !store.listed);
 
 export const hasFailed = (s) => s.status === "stopped" && ["max_restarts_exceeded", "step_limit_exceeded"].includes(s.reason);
 
@@ -40,7 +40,19 @@ function worstLevel(list = []) {
 export const kindLevel = (kind) => worstLevel(byKind().get(kind)) ?? "warn";
 
 export const nodeStatusOf = (n) => (isStale() ? unknown
-  : { label: n.status, level: worstLevel(byNode().get(n.name)) ?? (n.status === "up" ? "ok" : "idle") });
+  : { label: drainOf(n)?.finished ? "drained" : n.status, level: worstLevel(byNode().get(n.name)) ?? (n.status === "up" ? "ok" : "idle") });
+
+const maxStaying = 100; // the server lists no more
+
+/** Returns the progress of a node's drain as {finished, text}, or undefined if it is not draining. */
+export function drainOf(n) {
+  if (n.status !== "draining") return undefined;
+  const { child_count: children, per_node_count: perNode = 0, staying = [] } = store.drains.get(n.name) ?? n;
+  const moving = children - perNode - staying.length;
+  if (moving <= 0) return { finished: true, text: staying.length > 0 ? `drained, except for ${childCount(staying.length)} that cannot move` : "drained" };
+  if (staying.length === maxStaying) return { text: `draining; at least ${maxStaying} of ${childCount(children - perNode)} cannot move` };
+  return { text: store.drains.has(n.name) ? `draining, ${childCount(moving)} left to move` : "draining" };
+}
 
 export function supervisorStatusOf(s) {
   if (isStale()) return unknown;
@@ -71,6 +83,8 @@ const subjectsOf = (c) => [keyOf(c), `${c.supervisor}/${c.replica_of ?? ""}`, c.
 /** Only the server knows whether a permanent child's normal exit was premature, and reports a problem if so. */
 const isCrash = (c, exit) => exit.reason === "error"
   || (exit.reason === "normal" && c.restart === "permanent" && subjectsOf(c).some((subject) => bySubject().has(subject)));
+
+const hasCrashed = (c) => c.last_exit?.reason === "error" && !c.last_exit.before_change;
 
 /** Describes a child that is not as it should be as {label, level, detail}, or returns undefined. */
 export function problemOf(c) {
@@ -105,7 +119,8 @@ export const runLevel = (status) => ({ active: "busy", succeeded: "ok", cancelle
 /** Returns the list that supnode status prints, as {key, cause, app, subject, level, title, detail, href, since, crash}. */
 export const problems = memo(() => {
   if (isUnreachable()) return [];
-  const affected = new Map(workers().filter(unusualState).flatMap((c) => subjectsOf(c).map((subject) => [subject, c])));
+  const unusual = workers().filter(unusualState).sort((a, b) => hasCrashed(a) - hasCrashed(b)); // a crash explains most, and the last entry wins
+  const affected = new Map(unusual.flatMap((c) => subjectsOf(c).map((subject) => [subject, c])));
   const causes = causesOfProblems();
   return store.problems.map((p, i) => {
     const c = affected.get(p.subject) ?? store.children.get(p.subject);
@@ -139,7 +154,7 @@ function describeCrash(s, c) {
   if (s && hasFailed(s)) return describeFailure(s);
   const exit = c?.last_exit;
   if (!exit || exit.before_change || !isCrash(c, exit)) return undefined;
-  return [c.id, lastNodeOf(c) && ` on ${lastNodeOf(c)}`, ` ${describeExit(exit)}`, lastOutput(exit)];
+  return [c.id, exitNodeOf(c) && ` on ${exitNodeOf(c)}`, ` ${describeExit(exit)}`, lastOutput(exit)];
 }
 
 export const failureReason = (event) => event?.reason?.replace(`node ${event.node} was lost: `, "") ?? "";
@@ -162,7 +177,7 @@ export function headline() {
   const all = problems();
   const worst = all.find((p) => p.level === "error") ?? all[0];
   if (worst) return { level: worst.level, title: all.length === 1 ? worst.title : `${worst.title}, and ${count(all.length - 1, "more problem")}` };
-  if (isLeaderless() || !store.problemsKnown) return { level: "idle", title: "Looking for problems" };
+  if (isStale() || !store.problemsKnown) return { level: "idle", title: "Looking for problems" };
   const { ready, desired } = clusterCounts();
   return ready < desired ? { level: "busy", title: `${childCount(desired - ready)} not ready` } : { level: "ok", title: "Cluster is healthy" };
 }

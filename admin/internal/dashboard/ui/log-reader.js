@@ -1,6 +1,7 @@
 // Reads a command's log in polls and splits it into lines.
 
 import { send } from "./api.js";
+import { withLists } from "./overrides.js";
 
 const initialLines = 1000;
 const linesAfterSkip = 200;
@@ -18,9 +19,10 @@ export class LogReader {
     Object.assign(this, { args, query, tail: Math.ceil(initialLines / peers) });
   }
 
-  /** Returns the whole log as a Blob. */
+  /** Returns the log from all nodes as a Blob. The server notes in it what is missing. */
   async download() {
-    return (await send("read-logs", this.args, { query: { ...this.query, lines: 1_000_000 } })).blob();
+    const { run, timestamps } = this.query;
+    return (await send("read-logs", this.args, { query: { run, timestamps, whole: true } })).blob();
   }
 
   /** Returns the new lines, each {text, note}. */
@@ -30,7 +32,7 @@ export class LogReader {
     for (const { after, data, note } of records) {
       this.cursor = after ?? this.cursor;
       if (data) this.addOutput(lines, data);
-      if (note) this.addNote(lines, note);
+      if (note) this.addNote(lines, withLists(note));
     }
     this.removed = !truncated && !records.at(-1)?.alive;
     if (truncated) {

@@ -4,7 +4,7 @@ import { icon } from "./components.js";
 import { h } from "./dom.js";
 import { Dots } from "./dots.js";
 import { bytes, childCount, since } from "./format.js";
-import { awaitsOwnNode, isStale, problemOf, statusOf } from "./health.js";
+import { awaitsOwnNode, drainOf, isStale, problemOf, statusOf } from "./health.js";
 import { link, onlyProblems } from "./routes.js";
 import { displayNodeOf, keyOf, store, workers } from "./store.js";
 import { hostMeters } from "./usage.js";
@@ -72,8 +72,7 @@ export class NodeCards {
 
 function cardHeader(n, children) {
   const waiting = children.filter((c) => !c.node).length;
-  const remaining = n.child_count - (n.per_node_count ?? 0);
-  const detail = { down: `down ${since(n.since)}`, draining: remaining ? `draining, ${childCount(remaining)} remaining` : "drained" };
+  const detail = { down: `down ${since(n.since)}`, draining: drainOf(n)?.text };
   return [
     h("h3", {}, h("a", { href: link.node(n.name) }, n.name),
       n.name === store.status.leader && n.status !== "down" && !isStale() && h("span", { class: "role" }, "leader"),

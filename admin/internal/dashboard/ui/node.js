@@ -4,7 +4,7 @@ import { badge, childLink, facts, notFound, pageHeader, section, withCode } from
 import { h } from "./dom.js";
 import { eventSection } from "./events.js";
 import { bytes, childCount, parseDuration, preciseDuration, since } from "./format.js";
-import { isStale, nodeStatusOf } from "./health.js";
+import { drainOf, isStale, nodeStatusOf } from "./health.js";
 import { resource } from "./poll.js";
 import { store } from "./store.js";
 import { ChildTable } from "./tree.js";
@@ -21,13 +21,18 @@ export function nodeView([name], signal) {
     render() {
       const n = store.nodes.get(name);
       if (!n) return notFound(`Node ${name}`);
-      const { lease_expires_in: lease, memory, staying } = fromLeader.value ?? {};
+      const { lease_expires_in: lease, memory } = fromLeader.value ?? {};
+      const drain = !isStale() && drainOf(n);
+      const { staying, volumes, wait } = (drain && store.drains.get(name)) || {};
       return [
         pageHeader("Node", name, nodeActions(n)),
-        h("p", { class: "status-line" }, badge(nodeStatusOf(n)), !isStale() && ` ${since(n.since)}`),
+        h("p", { class: "status-line" }, badge(nodeStatusOf(n)), !isStale() && !drain?.finished && ` ${since(n.since)}`),
+        drain && h("p", { class: "drain" }, drain.finished && "The drain has finished. ", `${name} is ${drain.text}.`,
+          !drain.finished && wait?.reason && ` Waiting for ${wait.child ?? "a supervisor"}: ${wait.reason}.`),
+        volumes?.length > 0 && h("p", { class: "warning" }, `A drain does not move volumes, and ${name} has the only current copy of ${volumes.join(", ")}.`),
         facts(
           ["Role", n.role === "agent" ? "agent" : `server${isStale() || n.status === "down" ? "" : ` (${n.role})`}`],
-          ["Children", childCount(n.child_count)],
+          ["Children", isStale() ? "unknown" : childCount(n.child_count)],
           ["Host", host(name)],
           ["Usage", usage()],
           ["Memory", memory && `${bytes(memory.reserved_bytes)} reserved, ${bytes(Math.max(0, memory.capacity_bytes - memory.reserved_bytes))} free`],

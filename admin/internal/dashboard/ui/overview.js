@@ -49,7 +49,7 @@ function failoverSummary() {
   const allowsDuplicates = store.events.some((e) => e.type === "child_disconnected"); // which events cannot reveal
   return h("p", { class: "muted lost-nodes" }, `${count(failures.length, "node failure")} since ${clock(store.events[0].time)}. `,
     missing > 0 ? `${childCount(missing)} not restarted. `
-      : `Slowest recovery: ${preciseDuration(Math.max(...failures.map((f) => f.recovery)))} after detection. `,
+      : failures.some((f) => f.recovered > 0) && `Slowest recovery: ${preciseDuration(Math.max(...failures.map((f) => f.recovery)))} after detection. `,
     duplicates > 0 ? h("b", { class: "shortfall" }, `${count(duplicates, "duplicate")} recorded!`)
       : !allowsDuplicates && `No duplicates recorded in ${count(starts, "start")}.`);
 }

@@ -1,83 +1,115 @@
-// Rollout progress and replica sets.
+// The progress or the outcome of a rollout, and the rollback.
 
 import { action } from "./actions.js";
-import { can } from "./api.js";
-import { badge, childLink, muted, section, withCode } from "./components.js";
+import { call, can } from "./api.js";
+import { badge, childLink, muted, nodeLink, withCode } from "./components.js";
+import { withWarnings } from "./dialog.js";
+import { isApplicable, planDetails, precondition } from "./diff.js";
 import { h } from "./dom.js";
-import { childCount, clock, count, humanize, number, since } from "./format.js";
-import { awaitsOwnNode, isStale, problemOf } from "./health.js";
-import { link } from "./routes.js";
-import { childrenOf, notify } from "./store.js";
-import { table } from "./table.js";
+import { age, childCount, clock, describeExit, humanize, number, sanitize, since } from "./format.js";
+import { isStale } from "./health.js";
+import { dryRun, Plan } from "./plan.js";
+import { resource } from "./poll.js";
+import { eventsOf, isTopLevel, store } from "./store.js";
 
 const levels = { running: "busy", succeeded: "ok", failed: "error", cancelled: "warn" };
+const maxOutputAge = 86_400; // s, as the server allows
 
-/** Shows a supervisor's current or last rollout, if any. */
-export function rolloutPanel({ name, status, rollout: r, mixed_versions: mixed }) {
-  if (!r || status === "stopped" || isStale()) return "";
-  const running = r.status === "running";
-  const label = `${r.kind === "restart" ? "Rolling restart" : "Rollout"} ${running ? "in progress" : r.status}`;
-  return h("section", { key: "rollout", class: "rollout", "aria-label": "Rollout" },
-    h("div", { class: "head" },
-      h("p", {}, badge({ level: levels[r.status], label }), muted(" ", running ? since(r.started_at) : r.ended_at && `at ${clock(r.ended_at)}`)),
-      running && action({ op: "cancel-rollout", args: [name], label: "Cancel rollout", target: `of ${name}`, danger: true,
-        done: `Rollout of ${name} cancelled`, dismiss: "Keep running",
-        text: "Children being replaced revert to their previous spec. Those already updated keep the new one; use History to roll them back." })),
-    r.status !== "succeeded" && h("progress", { max: Math.max(1, r.total), value: r.done, "aria-label": "Rollout progress" }),
-    h("p", { class: "muted" }, `${number(r.done)} of ${childCount(r.total)} updated.`,
-      r.skipped > 0 && ` ${number(r.skipped)} skipped.`,
-      r.current?.length > 0 && ` Replacing ${r.current.join(", ")}.`,
-      r.waiting && withCode(` Waiting: ${r.waiting}.`),
-      r.failed_child && [" ", pathLink(`${name}/${r.failed_child}`),
-        r.code === "conflict" ? " was left running because no other replica would serve." : ` failed (${humanize(r.code)}).`]),
-    mixed && !running && h("p", { class: "warning" }, "Mixed versions: an apply has changed only some children. Apply a manifest or roll back."));
-}
-
-const pathLink = (path) => childLink(path.slice(0, path.lastIndexOf("/")), path.slice(path.lastIndexOf("/") + 1));
-
-function countInput(current) {
-  let wanted = current;
-  const oninput = (e) => {
-    wanted = e.target.valueAsNumber;
-    notify();
+/** Returns the button that applies a revision. Without one, it applies the last, because only successful applies add one. */
+export function rollbackAction(name, revision) {
+  const [op, args] = ["rollback-supervisor", [name]];
+  let chosen = revision;
+  const body = () => JSON.stringify({ revision: chosen });
+  const input = (overrides) => {
+    const plan = new Plan(op, args, overrides, async () => {
+      chosen = revision ?? (await call("list-revisions", args)).revisions.at(-1)?.revision;
+      return dryRun(body());
+    });
+    return {
+      plan,
+      ready: () => isApplicable(plan.result),
+      fields: () => plan.render((result) => (result.changes.length > 0 ? planDetails(result) : h("p", {}, `${name} already matches revision ${chosen}.`))),
+      options: () => ({ body: body(), headers: precondition(plan.result) }),
+    };
   };
-  return {
-    ready: () => Number.isInteger(wanted) && wanted >= 0 && wanted !== current,
-    options: () => ({ body: JSON.stringify({ count: wanted }) }),
-    fields: () => [
-      h("label", { class: "option" }, "Replicas", h("input", { type: "number", min: 0, required: true, ref: (e) => (e.value = current), oninput })),
-      wanted >= 0 && wanted < current && h("p", { class: "warning" }, `This removes ${count(current - wanted, "replica")}.`),
-    ],
+  return action({
+    op, args, input, label: "Roll back", target: `${name} to ${revision ? `revision ${revision}` : "the last version that worked"}`,
+    done: ({ warnings }) => withWarnings(`${name} rolled back to revision ${chosen}`, warnings),
+    text: "The revision is applied like any other manifest.",
+  });
+}
+
+/** Returns a function that renders the current or last rollout of the supervisor that nameOf returns, if it has one. */
+export function rolloutPanel(nameOf, signal, { rollback = true } = {}) {
+  const current = () => store.supervisors.get(nameOf());
+  const outputs = new Map(); // by rollout; a later failure of the child would replace its output
+  resource(1000, signal, async () => {
+    const s = current();
+    const failure = s && failureOf(s);
+    if (failure && can("read-failed-output") && !outputs.has(s.rollout.id)) outputs.set(s.rollout.id, await outputOf(failure, s.rollout));
+  });
+  return () => {
+    const s = current();
+    if (!s?.rollout || s.status === "stopped" || isStale()) return "";
+    const { name, rollout: r, mixed_versions: mixed } = s;
+    const running = r.status === "running";
+    const isUnfinished = !running && (mixed || (r.kind === "apply" && r.status !== "succeeded"));
+    return h("section", { key: "rollout", class: "rollout", "aria-label": "Rollout" },
+      h("div", { class: "head" },
+        h("p", {}, badge(outcomeOf(s)), muted(" ", running ? since(r.started_at) : !hidesFailure(s) && r.ended_at && `at ${clock(r.ended_at)}`)),
+        running && cancelAction(name), isUnfinished && rollback && isTopLevel(s) && rollbackAction(name)),
+      !hidesFailure(s) && progress(r),
+      r.failed_child && cause(s, outputs.get(r.id)),
+      mixed && !running && h("p", { class: "warning" }, "Mixed versions: an apply has changed only some children. Apply a manifest or roll back."));
   };
 }
 
-function setActions(supervisor, [id, replicas]) {
-  const target = `${supervisor}/${id}`;
-  return h("div", { class: "actions" },
-    replicas[0]?.behavior === "exec" && can("read-logs")
-      && h("a", { key: "logs", class: "button", href: link.logs(supervisor, id), "aria-label": `Logs of ${id}` }, "Logs"),
-    !replicas[0]?.per_node && action({ op: "scale-set", args: [supervisor, id], label: "Scale", target, done: `${target} scaled`, input: () => countInput(replicas.length),
-      text: "Replicas are added or removed at the highest numbers. The others keep running." }),
-    replicas.length > 0 && action({ op: "restart-supervisor", args: [supervisor], label: "Restart", target, done: `${target} restarted`,
-      input: () => ({ options: () => ({ body: JSON.stringify({ set: id }) }) }),
-      text: "The replicas restart in batches. The rollout stops if a restarted replica fails." }));
+/** Reports whether a scale or a restart has replaced the record of an apply that left mixed versions. */
+const hidesFailure = (s) => s.mixed_versions && s.rollout.status === "succeeded";
+
+function outcomeOf(s) {
+  const { kind, status, done } = s.rollout;
+  if (hidesFailure(s)) return { level: "warn", label: "Rollout incomplete" };
+  if (kind === "restart" && status === "succeeded" && done === 0) return { level: "warn", label: "Nothing was restarted" };
+  return { level: levels[status], label: `${kind === "restart" ? "Rolling restart" : "Rollout"} ${status === "running" ? "in progress" : status}` };
 }
 
-function readyReplicas([, replicas]) {
-  if (isStale()) return "unknown";
-  const ready = replicas.filter((c) => c.status === "running" && !c.unready).length;
-  if (replicas[0]?.schedule) return ready > 0 ? `${ready} running` : "idle";
-  const desired = replicas.filter((c) => problemOf(c) || !(["exited", "passive"].includes(c.status) || awaitsOwnNode(c))).length;
-  return desired === 0 && replicas.length > 0 ? replicas[0].status : `${ready}/${desired}`;
+const cancelAction = (name) => action({
+  op: "cancel-rollout", args: [name], label: "Cancel rollout", target: `of ${name}`, danger: true,
+  done: `Rollout of ${name} cancelled`, dismiss: "Keep running",
+  text: "Children being replaced revert to their previous spec. Those already updated keep the new one until you roll back.",
+});
+
+const progress = (r) => [
+  r.status !== "succeeded" && h("progress", { max: Math.max(1, r.total), value: r.done, "aria-label": "Rollout progress" }),
+  h("p", { class: "muted" }, `${number(r.done)} of ${childCount(r.total)} ${r.kind === "restart" ? "restarted" : "updated"}.`,
+    r.skipped > 0 && ` ${number(r.skipped)} skipped.`,
+    r.current?.length > 0 && ` Replacing ${r.current.join(", ")}.`,
+    r.waiting && withCode(` Waiting: ${r.waiting}.`)),
+];
+
+/** Returns the child that has failed a rollout as {supervisor, id, exit}. exit is its event, if that is loaded. */
+function failureOf({ name, rollout: r }) {
+  if (!r?.failed_child || r.code === "conflict") return undefined;
+  const path = `${name}/${r.failed_child}`;
+  const during = (e) => Date.parse(e.time) >= Date.parse(r.started_at) && !(Date.parse(e.time) > Date.parse(r.ended_at));
+  const exit = eventsOf(path).find((e) => e.type === "child_stopped" && ["error", "normal"].includes(e.reason) && during(e));
+  return { ...keyAt(path), exit };
 }
 
-export function replicaSets(s) {
-  const sets = [...Map.groupBy(childrenOf(s.name).filter((c) => c.replica_of), (c) => c.replica_of), ...(s.empty_sets ?? []).map((id) => [id, []])];
-  const columns = [
-    { title: "Set", cell: ([id, replicas]) => [h("span", { class: "name" }, id), replicas[0]?.per_node && " (per node)"] },
-    { title: "Ready", cell: readyReplicas },
-    { title: "Nodes", cell: ([, replicas]) => [...new Set(replicas.flatMap((c) => c.node ?? []))].sort().join(", ") },
-    { title: "Actions", numeric: true, cell: (set) => setActions(s.name, set) },
-  ];
-  return sets.length > 0 && section("Replica sets", "", table("Replica sets", columns, sets, ([id]) => id));
+const keyAt = (path) => ({ supervisor: path.slice(0, path.lastIndexOf("/")), id: path.slice(path.lastIndexOf("/") + 1) });
+
+async function outputOf({ supervisor, id, exit }, rollout) {
+  const query = { node: exit?.node, max_age: Math.min(maxOutputAge, Math.ceil(Math.max(0, age(rollout.started_at)) / 1000) + 3) };
+  return (await call("read-failed-output", [supervisor, id], { query }).catch(() => ({}))).output; // an actor has none
+}
+
+function cause(s, output) {
+  const { supervisor, id } = keyAt(`${s.name}/${s.rollout.failed_child}`);
+  const failure = failureOf(s);
+  if (!failure) return h("p", {}, childLink(supervisor, id), " was left running because no other replica would serve.");
+  const { exit } = failure;
+  return h("div", { class: "exit" },
+    h("p", {}, childLink(supervisor, id), exit?.node && [" on ", nodeLink(exit.node)], exit ? ` ${describeExit(exit)}` : ` failed: ${humanize(s.rollout.code)}`),
+    output && h("pre", { tabindex: 0 }, sanitize(output)));
 }

@@ -2,7 +2,7 @@
 
 import { action } from "./actions.js";
 import { can, get, stale } from "./api.js";
-import { badge, childLink, empty, errorMessage, facts, muted, nodeLink, pageHeader, searchField, section, withCode } from "./components.js";
+import { badge, childLink, errorMessage, facts, muted, nodeLink, nothing, pageHeader, searchField, section, withCode } from "./components.js";
 import { h } from "./dom.js";
 import { age, clock, count, duration, humanize, preciseDuration, sanitize } from "./format.js";
 import { isStale, runLevel } from "./health.js";
@@ -41,7 +41,7 @@ export const schedulesView = () => ({
       pageHeader("", "Schedules"),
       h("div", { class: "filters" }, searchField("Filter by name")),
       table("Schedules", columns, all.slice(0, maxRows), eventKey),
-      empty(all.length > maxRows && `Showing ${maxRows} of `, `${count(all.length, "schedule")}. Times are in your time zone.`),
+      nothing(all.length > maxRows && `Showing ${maxRows} of `, `${count(all.length, "schedule")}. Times are in your time zone.`),
     ];
   },
 });

@@ -1,7 +1,8 @@
 // The search dialog: / opens it, the arrow keys select and Enter navigates.
 
-import { empty, icon, muted } from "./components.js";
+import { button, empty, icon, muted, nothing } from "./components.js";
 import { h, render } from "./dom.js";
+import { number } from "./format.js";
 import { nodeStatusOf, statusOf, supervisorStatusOf } from "./health.js";
 import { link } from "./routes.js";
 import { keyOf, store, workers } from "./store.js";
@@ -18,19 +19,20 @@ function* candidates() {
   for (const [name, href] of Object.entries(pages)) yield { name, detail: "page", level: "idle", href };
 }
 
-/** Returns the entries that contain every word. Prefix matches come first, or errors if text is empty. */
+/** Returns the entries that contain every word: exact paths and IDs first, then prefixes. If text is empty, errors come first. */
 function search(text) {
   const words = text.toLowerCase().replace(/^\/+/, "").split(/\s+/).filter(Boolean);
-  const [best, rest] = [[], []];
+  const rank = (name, { level }) => (words.length === 0 ? [level === "error"]
+    : [name === words.join("/"), name.endsWith(`/${words.at(-1)}`), `/${name}`.includes(`/${words[0]}`)]).concat(true).indexOf(true);
+  const ranks = [[], [], [], []];
   for (const entry of candidates()) {
     const name = entry.name.toLowerCase();
-    if (!words.every((word) => `${name} ${entry.detail}`.includes(word))) continue;
-    const preferred = words.length === 0 ? entry.level === "error" : `/${name}`.includes(`/${words[0]}`);
-    (preferred ? best : rest).push(entry);
-    if (best.length >= maxResults) break;
+    if (words.every((word) => `${name} ${entry.detail}`.includes(word))) ranks[rank(name, entry)].push(entry);
   }
-  return [...best, ...rest].slice(0, maxResults);
+  return ranks.flat();
 }
+
+dialog.addEventListener("click", (e) => e.target === dialog && dialog.close()); // beside it, because a phone has no Escape key
 
 export function openSearch() {
   render(dialog);
@@ -43,22 +45,24 @@ function go(entry) {
   location.hash = entry.href;
 }
 
-function show(results, selected) {
+function show(matches, selected) {
+  const results = matches.slice(0, maxResults);
   const label = "Search children, supervisors and nodes";
   const onkeydown = (e) => {
     const step = { ArrowDown: 1, ArrowUp: -1, Enter: 0 }[e.key];
     if (step === undefined || results.length === 0) return;
     e.preventDefault();
-    step === 0 ? go(results[selected]) : show(results, (selected + step + results.length) % results.length);
+    step === 0 ? go(results[selected]) : show(matches, (selected + step + results.length) % results.length);
   };
   render(dialog,
-    h("input", {
+    h("div", { class: "query" }, h("input", {
       type: "search", role: "combobox", placeholder: label, autocomplete: "off", spellcheck: "false",
       "aria-label": label, "aria-expanded": "true", "aria-controls": "found", "aria-autocomplete": "list",
       "aria-activedescendant": results.length > 0 && `found-${selected}`, oninput: (e) => show(search(e.target.value), 0), onkeydown,
-    }),
+    }), button("Close", () => dialog.close(), { class: "plain" })),
     h("ul", { id: "found", role: "listbox", "aria-label": "Results" }, results.map((entry, i) => h("li",
       { id: `found-${i}`, role: "option", "aria-selected": String(i === selected), onclick: () => go(entry) },
       icon(entry.level), h("span", { class: "name" }, entry.name), muted(entry.detail)))),
-    results.length === 0 && empty("No results."));
+    matches.length > maxResults && empty(`${number(matches.length - maxResults)} more; type more of the name to find them.`),
+    results.length === 0 && nothing("No results."));
 }

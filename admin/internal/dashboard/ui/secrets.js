@@ -36,7 +36,7 @@ export function secretsView(_names, signal) {
         h("div", { class: "filters" }, searchField("Filter by name")),
         errorMessage(latest.error),
         table("Secrets", columns, all.slice(0, maxRows), (s) => s.name),
-        empty(all.length > maxRows && `Showing ${maxRows} of `, `${count(all.length, "secret")}. Store one with supnode secrets put.`),
+        latest.value && empty(all.length > maxRows && `Showing ${maxRows} of `, `${count(all.length, "secret")}. Store one with supnode secrets put.`),
       ];
     },
   };

@@ -1,13 +1,15 @@
 // The merged log of a replica set, or of all commands in a supervisor's tree.
 
-import { can } from "./api.js";
-import { empty, notFound, pageHeader, supervisorLink } from "./components.js";
+import { call, can } from "./api.js";
+import { empty, errorMessage, notFound, nothing, pageHeader, supervisorLink } from "./components.js";
 import { number } from "./format.js";
 import { LogReader } from "./log-reader.js";
 import { LogPane } from "./log.js";
+import { resource } from "./poll.js";
 import { inTree, keyOf, store, workers } from "./store.js";
 
 const maxMembers = 20; // each costs a request per poll
+const maxListedLogs = 1000; // by the server
 const parallel = 3; // a browser has six connections to a host
 const stamp = /^\d{4}-\d\d-\d\dT[\d:.]+Z /;
 
@@ -16,9 +18,9 @@ class MergedReader {
   readers = new Map();
   partial = "";
 
-  /** members returns the current children, each {label, args}. */
-  constructor(members, { timestamps }) {
-    Object.assign(this, { members, timestamps });
+  /** members returns the children to follow, each {label, args}, and everyMember those to download. */
+  constructor(members, everyMember, { timestamps }) {
+    Object.assign(this, { members, everyMember, timestamps });
   }
 
   async read(signal) {
@@ -54,28 +56,48 @@ class MergedReader {
 
   /** Returns the whole logs, one child after the other. */
   async download() {
-    const logs = [];
-    for (const { label, args } of this.members()) logs.push(`==> ${label} <==\n`, await new LogReader(args, { timestamps: this.timestamps }).download(), "\n");
+    const { members, missing } = await this.everyMember();
+    const logs = missing.map((text) => `[supnode] ${text}\n`);
+    for (const { label, args } of members) {
+      const log = await new LogReader(args, { timestamps: this.timestamps }).download().catch((error) => `[supnode] this log is missing: ${error.message}\n`);
+      logs.push(`==> ${label} <==\n`, log, "\n");
+    }
     return new Blob(logs);
   }
 }
 
 export function setLogView([supervisor, set], signal) {
   const name = set ? `${supervisor}/${set}` : supervisor;
-  const commands = () => workers().filter((c) => c.behavior === "exec"
-    && (set ? c.supervisor === supervisor && c.replica_of === set : inTree(c.supervisor, supervisor)));
-  const members = () => commands().slice(0, maxMembers).map((c) => ({ label: keyOf(c).slice(supervisor.length + 1), args: [c.supervisor, c.id] }));
-  const log = new LogPane(name, (query) => new MergedReader(members, query), signal);
+  const asMember = (path) => ({ label: path.slice(supervisor.length + 1), args: [path.slice(0, path.lastIndexOf("/")), path.split("/").at(-1)] });
+  const current = () => workers().filter((c) => c.behavior === "exec"
+    && (set ? c.supervisor === supervisor && c.replica_of === set : inTree(c.supervisor, supervisor))).map(keyOf);
+  const isSelected = (path) => !set || (path.startsWith(name) && /^(\.\d+|@[^/]+)$/.test(path.slice(name.length)));
+  const listLogs = async () => (await call("list-logs", [supervisor])).commands;
+  // An app that has stopped, or has failed to start, has only its logs.
+  const former = resource(5000, signal, async () => (can("list-logs") && current().length === 0 ? (await listLogs()).filter(isSelected) : undefined));
+  const commands = () => (current().length > 0 ? current() : former.value ?? []);
+
+  const everyMember = async () => {
+    const missing = [];
+    const logged = await listLogs().catch((error) => {
+      missing.push(`the logs of removed children are missing: ${error.message}`);
+      return [];
+    });
+    if (logged.length >= maxListedLogs) missing.push("the logs of some removed children may be missing");
+    return { missing, members: [...new Set([...current(), ...logged.filter(isSelected)])].map(asMember) };
+  };
+  const log = new LogPane(name, (query) => new MergedReader(() => commands().slice(0, maxMembers).map(asMember), everyMember, query), signal);
   return {
     title: `Logs of ${name}`,
     render() {
-      if (!store.supervisors.has(supervisor)) return notFound(`Supervisor ${supervisor}`);
       const total = commands().length;
+      if (!store.supervisors.has(supervisor) && former.value?.length === 0) return notFound(`Supervisor ${supervisor}`);
       return [
         pageHeader(["Logs in ", supervisorLink(supervisor)], set ?? "All commands"),
         can("read-logs") ? log.render([]) : empty("Logs require the operator role."),
-        total === 0 && empty("There are no commands here."),
-        total > maxMembers && empty(`Showing the first ${maxMembers} of ${number(total)} commands. To read all, run supnode logs ${name}.`),
+        errorMessage(former.error),
+        total === 0 && former.value && nothing("There are no logs here."),
+        total > maxMembers && empty(`Showing the first ${maxMembers} of ${number(total)} commands. Download has all of them.`),
       ];
     },
   };

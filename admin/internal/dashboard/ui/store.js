@@ -15,11 +15,13 @@ export function reset(connection = "connecting") {
     lastContact: Date.now(),
     leaderSeenAt: undefined,
     loaded: false,
+    listed: false, // the supervisors and children have been read, which a server without a quorum may refuse
     status: {}, // of the node that serves the page
     cluster: {},
     access: { role: "viewer" },
     operations: new Map(),
     nodes: new Map(),
+    drains: new Map(), // the details of draining nodes, which the list omits
     supervisors: new Map(),
     children: new Map(), // by SUP/ID, in start order
     schedules: new Map(), // by SUP/ID
@@ -77,6 +79,9 @@ export const eventsOf = (key) => eventsByChild().get(key) ?? [];
 
 /** Returns the node where a child runs or last ran. */
 export const lastNodeOf = (c) => c.node ?? eventsOf(keyOf(c)).findLast((e) => e.node)?.node;
+
+/** Returns the node of a child's last exit, if its event is loaded. The child may run elsewhere by now. */
+export const exitNodeOf = (c) => eventsOf(keyOf(c)).findLast((e) => e.type === "child_stopped" && Date.parse(e.time) === Date.parse(c.last_exit.at))?.node;
 
 /** Returns the node under which to show a child, or "". A restarting child stays on its last node. */
 export function displayNodeOf(c) {

@@ -1,7 +1,7 @@
 // Keeps the store current by reading the events, and then the supervisors that they name. It polls rather than
 // streams: a browser allows six connections per host for all its windows together, and proxies may buffer streams.
 
-import { get, getAll, stale } from "./api.js";
+import { get, getAll, stale, unlessMissing } from "./api.js";
 import { age } from "./format.js";
 import { hasFailed } from "./health.js";
 import { poll } from "./poll.js";
@@ -33,7 +33,11 @@ export function connect() {
       if (!signal.aborted) Object.assign(store, { connection: "live", loaded: true, lastContact: Date.now() });
     } catch (error) {
       if (signal.aborted) return;
-      if (error.status === 401) return reset("unauthorized");
+      if (error.status === 401) {
+        reset("unauthorized");
+        store.error = error;
+        return;
+      }
       if (error.code === "events_compacted") return connect();
       Object.assign(store, { connection: "lost", error });
     }
@@ -84,11 +88,16 @@ async function refresh(progress) {
   if (store.connection !== "live") await loadAccess();
   await loadEvents(progress);
   const [{ nodes }, workloads] = await Promise.all([get(["v1", "nodes"], stale), loadWorkloads(progress).catch(unlessLeaderless)]);
-  Object.assign(store, { nodes: byName(nodes) }, workloads);
+  Object.assign(store, { nodes: byName(nodes), drains: byName(await loadDrains(nodes)) }, workloads);
   await loadLastFailures().catch(unlessLeaderless);
   if (store.loaded && !progress.backfilled) {
     progress.backfilled = store.events.length >= initialEvents || await loadOlderEvents() === 0;
   }
+}
+
+async function loadDrains(nodes) {
+  const draining = nodes.filter((n) => n.status === "draining").slice(0, maxSingleReads);
+  return (await Promise.all(draining.map((n) => get(["v1", "nodes", n.name], stale).catch(() => [])))).flat(); // the list is enough to go on
 }
 
 /** A server that has restarted without a quorum cannot list workloads, but must still show its problems. */
@@ -132,13 +141,18 @@ async function loadEvents(progress) {
   } while (page.next < page.last_id);
 }
 
-/** Prepends a page of older events and returns their number. */
+/** Prepends older events, without a gap, and returns their number. */
 export async function loadOlderEvents() {
-  const oldest = () => store.events[0]?.id ?? 1;
-  if (oldest() === 1) return 0;
-  const { events } = await retainedEvents(Math.max(0, oldest() - 1 - eventPage));
-  const older = events.filter((e) => e.id < oldest());
-  store.events = [...older, ...store.events];
+  const oldest = store.events[0]?.id ?? 1;
+  const older = [];
+  for (let since = Math.max(0, oldest - 1 - eventPage); since < oldest - 1;) { // the server also limits the bytes of a page
+    const { events, next } = await retainedEvents(since, Math.min(eventPage, oldest - 1 - since));
+    if (events.length === 0) return 0;
+    if (events[0].id !== since + 1) older.length = 0; // those before have been compacted
+    older.push(...events.filter((e) => e.id < oldest));
+    since = next;
+  }
+  if (older.length > 0 && store.events[0]?.id === oldest) store.events = [...older, ...store.events]; // unless another call has
   return older.length;
 }
 
@@ -174,7 +188,7 @@ async function loadWorkloads(progress) {
   const start = Date.now();
   const interval = Math.max(relistInterval(store.supervisors.size + store.children.size), 20 * progress.listDuration);
   let lists;
-  if (progress.dirty.size > maxSingleReads || start - progress.listedAt > interval) {
+  if (!store.listed || progress.dirty.size > maxSingleReads || start - progress.listedAt > interval) {
     if (start - progress.listedAt < 2 * progress.listDuration) return {}; // limit the load on the node
     const [supervisors, children] = await Promise.all([getAll(["supervisors"]), getAll(["children"])]);
     lists = { supervisors, children, schedules: children.some((c) => c.schedule) ? await getAll(["schedules"]) : [] };
@@ -186,14 +200,11 @@ async function loadWorkloads(progress) {
   }
   progress.dirty.clear();
   return {
+    listed: true,
     supervisors: byName(lists.supervisors),
     children: new Map(lists.children.map((c) => [keyOf(c), c])),
     schedules: new Map(lists.schedules.map((s) => [eventKey(s), s])),
   };
-}
-
-function unlessMissing(error) {
-  if (error.status !== 404) throw error;
 }
 
 /** Returns the store's lists, in which the entries of the dirty supervisors are replaced. */

@@ -1,6 +1,6 @@
 // A filterable table of children: a supervision tree by default, and a flat list when sorted.
 
-import { badge, empty, intensityMeter, muted, nodeLink, searchField, select, strategyIcon } from "./components.js";
+import { badge, intensityMeter, muted, nodeLink, nothing, searchField, select, shortenable, strategyIcon } from "./components.js";
 import { h } from "./dom.js";
 import { age, describeExit, duration, number } from "./format.js";
 import { isStale, problemOf, statusOf, supervisorStatusOf } from "./health.js";
@@ -46,7 +46,7 @@ export class ChildTable {
           this.list?.destroy();
           this.list = list;
         })),
-      this.items.length === 0 && empty("No matching children."),
+      this.items.length === 0 && nothing("No matching children."),
     ];
   }
 
@@ -81,7 +81,7 @@ export class ChildTable {
     const props = { role: "row", "aria-rowindex": index + 2, style: { "--depth": String(depth) } };
     if (supervisor) return this.supervisorRow(supervisor, props);
     return h("div", { ...props, key: keyOf(child), class: `row ${statusOf(child).level}` },
-      h("span", { role: "cell", class: "first" }, h("a", { href: link.child(child.supervisor, child.id), class: "name", title: keyOf(child) }, label)),
+      h("span", { role: "cell", class: "first" }, h("a", { href: link.child(child.supervisor, child.id), class: "name", title: keyOf(child) }, shortenable(label))),
       columns.slice(1).map((c) => h("span", { role: "cell", class: c.numeric && "number" }, c.cell(child))));
   }
 
@@ -94,7 +94,7 @@ export class ChildTable {
     return h("div", { ...props, key: s.name, class: "row supervisor" },
       h("span", { role: "cell", class: "first" },
         h("button", { type: "button", class: "toggle", "aria-expanded": String(open), "aria-label": `Children of ${s.name}`, onclick: toggle }, open ? "▾" : "▸"),
-        h("a", { href: link.supervisor(s.name), class: "name", title: s.name }, s.name.split("/").at(-1))),
+        h("a", { href: link.supervisor(s.name), class: "name", title: s.name }, shortenable(s.name.split("/").at(-1)))),
       h("span", { role: "cell", class: "wide" }, badge(supervisorStatusOf(s)), strategyIcon(s.strategy)),
       h("span", { role: "cell" }, intensityMeter(s)));
   }

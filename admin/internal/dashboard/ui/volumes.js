@@ -42,7 +42,7 @@ export function volumesView(_names, signal) {
         pageHeader("", "Volumes"),
         errorMessage(latest.error),
         table("Volumes", columns, all.slice(0, maxRows), nameOf),
-        empty(all.length > maxRows && `Showing ${maxRows} of `, `${count(all.length, "volume")}. Export, import and move them with supnode volumes.`),
+        latest.value && empty(all.length > maxRows && `Showing ${maxRows} of `, `${count(all.length, "volume")}. Export, import and move them with supnode volumes.`),
       ];
     },
   };
