@@ -37,6 +37,12 @@ func TestDownloadHasEveryNodeOrSaysWhatIsMissing(t *testing.T) {
 	c.Contains(b.download(`saved`), "error on n1\n", "error on n2\n", missing)
 	b.visit("logs/shop")
 	c.Contains(b.download(`saved`), "==> loop <==", "error on n1\n", "error on n2\n", missing)
+	c.Await("supnode servers rm n3")
+	c.Await("supnode nodes rm n3 --yes")
+	b.visit("")
+	b.sees(".summary", "2/2 nodes up")
+	b.visit("child/shop/loop")
+	c.Contains(b.download(`saved`), missing+", because it was removed")
 
 	b.visit("child/long/w")
 	b.sees(".log", "last")

@@ -37,7 +37,7 @@ async function exportOf(name, revision) {
 class Editor {
   text = "";
   saved = ""; // the text that can be left without asking
-  base; // the export of the app from when the text was loaded
+  base; // the export of the app from when the text was loaded, or {} if it had none
   busy = "";
   overrides = new Overrides("apply-manifest", () => this.run("preview"));
 
@@ -45,7 +45,8 @@ class Editor {
     Object.assign(this, { name, revision, signal, session: store.session.signal, route: link.editor(name, revision) });
     this.title = name ? `Edit ${name}${revision ? ` from revision ${revision}` : ""}` : "Apply a manifest";
     this.rollout = rolloutPanel(() => this.target(), signal, { rollback: false });
-    if (drafts.has(this.route)) Object.assign(this, drafts.get(this.route));
+    const draft = drafts.get(this.route);
+    if (draft && (draft.text !== draft.saved || !store.supervisors.has(name))) Object.assign(this, draft);
     else if (name && can("export-manifest")) this.run("load");
   }
 
@@ -80,9 +81,10 @@ class Editor {
   async load() {
     const base = await exportOf(this.name);
     const source = this.revision ? await exportOf(this.name, this.revision) : base;
+    this.base ??= base ?? {};
     if (!source) throw new Error(`The cluster has no ${this.revision ? "such revision" : "manifest"} of ${this.name}. Open your file, or paste its text.`);
     const { yaml } = await parse(source.json);
-    Object.assign(this, { base, text: yaml, saved: yaml, plan: undefined });
+    Object.assign(this, { base: base ?? {}, text: yaml, saved: yaml, plan: undefined });
     this.discard();
   }
 
@@ -111,7 +113,7 @@ class Editor {
     if (!plan.etag && JSON.stringify((await this.dryRun(plan.manifest)).changes) !== JSON.stringify(plan.changes)) return this.previewAgain();
     try {
       const { warnings = [] } = await plan.write("apply-manifest", [name], { body: json, query: this.overrides.chosen, headers: precondition(plan) });
-      showToast(withWarnings(`Applied ${name}`, warnings), warnings.length > 0);
+      showToast(withWarnings(`Applied ${name}`, warnings.map((text) => this.overrides.offer(text))), warnings.length > 0);
     } catch (error) {
       if (error.code === "etag_mismatch") return this.previewAgain();
       if (error instanceof APIError) this.plan = undefined; // it may have been applied in part
@@ -128,9 +130,9 @@ class Editor {
   noteFailure(name, isFirst) {
     this.failed = name;
     refreshNow();
-    if (!isFirst || this.base) return;
+    if (!isFirst || this.base?.json) return;
     this.discard();
-    drafts.set(link.editor(name), { text: this.text, saved: this.text });
+    drafts.set(link.editor(name), { text: this.text, saved: this.text, base: {} });
   }
 
   async previewAgain() {

@@ -2,6 +2,7 @@
 
 import { send } from "./api.js";
 import { withLists } from "./overrides.js";
+import { eventsOf, store } from "./store.js";
 
 const initialLines = 1000;
 const linesAfterSkip = 200;
@@ -22,7 +23,9 @@ export class LogReader {
   /** Returns the log from all nodes as a Blob. The server notes in it what is missing. */
   async download() {
     const { run, timestamps } = this.query;
-    return (await send("read-logs", this.args, { query: { run, timestamps, whole: true } })).blob();
+    const log = await (await send("read-logs", this.args, { query: { run, timestamps, whole: true } })).blob();
+    const removed = new Set(eventsOf(this.args.join("/")).flatMap((e) => e.node ?? []).filter((node) => !store.nodes.has(node)));
+    return new Blob([...[...removed].map((node) => `[supnode] any output on node ${node} is missing, because it was removed\n`), log]);
   }
 
   /** Returns the new lines, each {text, note}. */

@@ -13,13 +13,13 @@ const flags = {
   "--expand-secrets": ["expand_secrets", "Expand secrets", ["upgrade-cluster"]],
 };
 
-// The flags for which a page always has a list.
+// The flags for which a page always has a list, and the advice that is dropped if an operation has no such checkbox.
 const lists = [
   [/with --node\b/g, "under “Node”"],
   [/with --at ID\b/g, "under “Backup”"],
   [/pass --at (\w+)/g, "choose $1 under “Backup”"],
   [/add --node ([\w-]+)/g, "choose $1 as the log source"],
-  [/apply with --new-volumes to start empty, /g, ""], // for a rollback, which allows that with the next flag
+  [/, apply with --new-volumes to start empty|, or pass --allow-data-loss| \(--force accepts the outage\)/g, ""],
 ];
 
 /** Rewrites the advice in a text to name the page's lists. */
