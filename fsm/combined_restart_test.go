@@ -11,6 +11,9 @@ var _ = addFeature(combinedFeature{
 		onNode(3, func(g *scenario, n *Node) *Command {
 			c := nextRestartStep(n)
 			switch {
+			case !n.Restarting() && g.s.Version() >= 12 && g.oneIn(4):
+				c.Resume = resumed(n)
+				c.Resume.Crash = "killed by SIGKILL"
 			case !n.Restarting():
 				c.Announce = &Restarting{Level: format.Version}
 			case g.oneIn(2):

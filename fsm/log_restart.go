@@ -34,4 +34,6 @@ type Resumed struct {
 	Behaviors []string `cbor:"4,keyasint,omitempty"`
 	Level     uint64   `cbor:"5,keyasint"`
 	Loopback  uint64   `cbor:"900,keyasint,omitempty" since:"9,optional"`
+	// Crash describes how the previous process crashed, if this one follows a crash instead of a restart.
+	Crash string `cbor:"1300,keyasint,omitempty" since:"12,optional"`
 }

@@ -79,6 +79,12 @@ func (tx *txn) announceRestart(n *Node, c *Restarting) {
 // resumeNode ends a node's extended lease and its restart (U5).
 func (tx *txn) resumeNode(n *Node, c *Resumed) {
 	n.ExtendedUntil = 0
+	if c.Crash != "" {
+		n.Level, n.Loopback = c.Level, c.Loopback
+		tx.replaceProcess(n, c)
+		tx.emit(sup.Event{Type: sup.EventNodeCrashed, Node: n.Name, Reason: truncate(c.Crash, maxReason)})
+		return
+	}
 	if !n.Restart.unfinished() {
 		return
 	}
@@ -88,10 +94,16 @@ func (tx *txn) resumeNode(n *Node, c *Resumed) {
 		tx.emit(sup.Event{Type: sup.EventNodeRestartFailed, Node: n.Name, Reason: truncate(c.Failure, maxReason)})
 		return
 	}
-	n.Restart, n.Admin, n.Tags, n.Behaviors = n.Restart.with(sup.RestartDone, ""), c.Admin, c.Tags, c.Behaviors
+	n.Restart = n.Restart.with(sup.RestartDone, "")
+	tx.replaceProcess(n, c)
+	tx.emit(sup.Event{Type: sup.EventNodeRestarted, Node: n.Name, Reason: n.Restart.Version})
+}
+
+// replaceProcess records that another process continues the session of n.
+func (tx *txn) replaceProcess(n *Node, c *Resumed) {
+	n.Admin, n.Tags, n.Behaviors = c.Admin, c.Tags, c.Behaviors
 	tx.failDeliveries(n.Name)
 	tx.reviewPerNodeSets(n.Name)
-	tx.emit(sup.Event{Type: sup.EventNodeRestarted, Node: n.Name, Reason: n.Restart.Version})
 }
 
 // ServerCount returns the number of servers, including those that are joining.

@@ -139,3 +139,13 @@ func TestU1StepOfPreviousSessionIsStale(t *testing.T) {
 		t.Errorf("the step returned %+v and left %s", r, compact(w.s.Node("a1")))
 	}
 }
+
+func TestCrashReportKeepsTheSessionAndUpdatesTheNode(t *testing.T) {
+	w := restartWorld(t, "n1")
+	before := w.s.Node("a1").Session
+	w.restartStep("a1", RestartStep{Resume: &Resumed{Crash: "crash 1", Tags: []Tag{{"zone", "b"}}, Level: format.Version}})
+	n := w.s.Node("a1")
+	if _, tagged := n.Tag("zone"); !tagged || n.Session != before || n.Restart != nil {
+		t.Errorf("after the report, the node is %+v; want the session %v, the tag zone and no restart", n, before)
+	}
+}

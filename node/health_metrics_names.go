@@ -34,11 +34,12 @@ var (
 	descNodes       = describe("nodes", "Nodes in this server's replica, by status.", "status")
 	descHeldStreams = describe("held_streams",
 		"Streams of agents that this server holds until it leads. It is 0 on the leader and below 100 nodes.")
-	descLive   = describe("lease_held", "1 if this node holds a lease.")
-	descLeft   = describe("lease_remaining_seconds", "Time until this node's lease expires.")
-	descMargin = describe("lease_margin_seconds", "Smallest remaining lease time at any renewal since the process started.")
-	descLapses = describe("lease_lapses_total", "Times this node's lease expired.")
-	descHere   = describe("agent_children",
+	descLive    = describe("lease_held", "1 if this node holds a lease.")
+	descLeft    = describe("lease_remaining_seconds", "Time until this node's lease expires.")
+	descMargin  = describe("lease_margin_seconds", "Smallest remaining lease time at any renewal since the process started.")
+	descLapses  = describe("lease_lapses_total", "Times this node's lease expired.")
+	descCrashes = describe("crashes_total", "Crashes of this node since its keeper started it or it restarted in place.")
+	descHere    = describe("agent_children",
 		"Children on this node, by phase. Fenced children belong to an expired session.", "phase")
 	descReports  = describe("agent_unacknowledged_reports", "Child status reports not yet acknowledged by a leader.")
 	descGuardian = describe("guardian_up", "1 if the guardian process is running.")

@@ -24,6 +24,7 @@ COPY --from=build /THIRD_PARTY_NOTICES /usr/share/licenses/supnode/
 COPY packaging/supnode.yaml /etc/supnode/supnode.yaml
 VOLUME /var/lib/supnode /var/lib/supnode-volumes
 EXPOSE 7101 8101
+ENV SUPNODE_RESTART_ON_CRASH=1
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["/usr/bin/supnode"]
 CMD ["start", "--config", "/etc/supnode/supnode.yaml"]

@@ -74,6 +74,11 @@ var (
 		Remedy:  `see "Repair damaged data" in docs/operating/recovery.md`,
 		Alerts:  []string{"SupnodeSnapshotInvalid"},
 	})
+	ApplyPanics = declare(Kind{
+		Name: "apply_panics", Severity: Critical, Title: "A log entry crashes the server of NODE",
+		Meaning: "Applying the same log entry has crashed a node twice, so it runs without its server.",
+		Remedy:  "replace the server, or if all fail at that entry, stop them and run `supnode raft recover`", OwnRemedy: true,
+	})
 	SecretsKey = declare(Kind{
 		Name: "secrets_key", Severity: Critical, Title: "NODE lacks a key for secrets",
 		Meaning: "A server lacks the key of a secret, so the children that need it may be unable to restart.",
@@ -236,6 +241,16 @@ var (
 		Meaning: "A node's CA file differs from the leader's, or its tokens file does while the cluster does not [store its " +
 			"tokens](../operating/security.md#give-someone-access).",
 		Remedy: "copy the same file to every host", OwnRemedy: true,
+	})
+	NodeCrashed = declare(Kind{
+		Name: "node_crashed", Severity: Warning, Title: "Node NODE has crashed",
+		Meaning: "A node's process has crashed within the last hour, and was started again.",
+		Remedy:  "read the trace, and report a panic in supnode as a bug",
+	})
+	Keeper = declare(Kind{
+		Name: "keeper", Severity: Warning, Title: "The commands of NODE would not survive a crash",
+		Meaning: "A node could not give its keeper a record, for example because it had too many open files.",
+		Remedy:  "run `supnode nodes restart NODE`, which restarts no command",
 	})
 	Guardian = declare(Kind{
 		Name: "guardian", Severity: Warning, Title: "The guardian of NODE is outdated or has exited",

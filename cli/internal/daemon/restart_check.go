@@ -67,6 +67,17 @@ func fixedSettings(cfg *config.Config) map[string]string {
 	}
 }
 
+// checkFixedSettings returns an error if cfg changes one of the fixedSettings of the running commands.
+func checkFixedSettings(running map[string]string, cfg *config.Config) error {
+	fixed := fixedSettings(cfg)
+	for _, name := range slices.Sorted(maps.Keys(running)) {
+		if was := running[name]; was != fixed[name] && was != "" { // exec.uploads and exec.volumes can be turned on
+			return fmt.Errorf("%s has changed from %q to %q", name, was, fixed[name])
+		}
+	}
+	return nil
+}
+
 // Check runs the installed binary with this process's arguments and TakeoverFlag.
 func (p *process) Check(ctx context.Context, guardianVersion int) (inplace.Binary, error) {
 	if !inplace.Supported {
@@ -159,12 +170,8 @@ func CheckTakeover(file string, cfg *config.Config, version string, in io.Reader
 	if err := inplace.CheckVersion(t.Guardian); err != nil && t.Guardian != 0 {
 		return fmt.Errorf("the running guardian is incompatible: %w; restart the service instead", err)
 	}
-	fixed := fixedSettings(cfg)
-	for _, name := range slices.Sorted(maps.Keys(t.Fixed)) {
-		if was := t.Fixed[name]; was != fixed[name] && was != "" { // exec.uploads and exec.volumes can be turned on
-			return fmt.Errorf("%s has changed from %q to %q; undo that, or restart the service, which restarts the commands",
-				name, was, fixed[name])
-		}
+	if err := checkFixedSettings(t.Fixed, cfg); err != nil {
+		return fmt.Errorf("%w; undo that, or restart the service, which restarts the commands", err)
 	}
 	if _, err := Check(file, cfg); err != nil {
 		return err

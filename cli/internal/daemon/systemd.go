@@ -9,6 +9,7 @@ import (
 
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/hashicorp/go-hclog"
+	"github.com/supnode/supnode/internal/host/inplace"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/rpc"
 	"golang.org/x/sys/unix"
@@ -35,7 +36,9 @@ type service struct {
 
 // notify sends one state. Failures are harmless.
 func (s *service) notify(state string) {
-	if _, err := daemon.SdNotify(false, state); err != nil {
+	if k := inplace.OwnKeeper(); k != nil {
+		_ = k.Notify(state, nil) // it fails only if this process is about to be killed
+	} else if _, err := daemon.SdNotify(false, state); err != nil {
 		s.log.Debug("failed to notify the service manager", "state", state, "error", err)
 	}
 }

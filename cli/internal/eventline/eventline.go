@@ -49,7 +49,7 @@ var colours = map[sup.EventType]string{
 	sup.EventNodeFailureDetected: red, sup.EventChildHanging: red, sup.EventChildUnready: yellow,
 	sup.EventNodeJoined: blue, sup.EventNodeLeft: yellow, sup.EventNodeDraining: yellow, sup.EventNodeUndrained: blue,
 	sup.EventChildDisconnected: yellow, sup.EventChildReconnected: green, sup.EventNodeReleased: yellow,
-	sup.EventNodeRestarting: yellow, sup.EventNodeRestarted: green, sup.EventNodeRestartFailed: red,
+	sup.EventNodeRestarting: yellow, sup.EventNodeRestarted: green, sup.EventNodeRestartFailed: red, sup.EventNodeCrashed: red,
 	sup.EventLeaderChanged: blue, sup.EventRestartIntensityExceeded: red, sup.EventChangeRequested: grey,
 	sup.EventCheckpointsEvicted: red, sup.EventRunStarted: green, sup.EventRunFinished: blue, sup.EventRunSkipped: yellow,
 }
@@ -127,7 +127,7 @@ func About(e sup.Event) string {
 		return fmt.Sprintf("%s was lost with %s", e.Node, lost(e.AffectedChildren))
 	case sup.EventNodeRestarting, sup.EventNodeRestarted:
 		return strings.TrimSuffix(fmt.Sprintf("%s, version %s, by %s", e.Node, e.Reason, e.By), ", by ")
-	case sup.EventNodeRestartFailed, sup.EventNodeLeft:
+	case sup.EventNodeRestartFailed, sup.EventNodeCrashed, sup.EventNodeLeft:
 		return strings.TrimSuffix(fmt.Sprintf("%s: %s", e.Node, e.Reason), ": ")
 	case sup.EventChangeRequested:
 		return requested(e)

@@ -207,7 +207,16 @@ probe() {
   esac
 }
 
-inspect_upgrade() {
+inspect_# node_pid prints the PID of the node. The main process may be its keeper, which stays at its first binary.
+node_pid() {
+  main=$(systemctl show supnode -p MainPID --value)
+  for pid in $main $(cat /proc/$main/task/$main/children 2> /dev/null); do
+    if [ "$(cat /proc/$pid/comm 2> /dev/null)" = supnode ]; then echo $pid; return; fi
+  done
+  echo $main
+}
+
+upgrade() {
   ! packaged || fail "supnode was installed from a package; install the new package, then run supnode nodes restart --all"
   report_file certificate "$etc/$node.pem"
   report version "$($bin version)"
@@ -217,7 +226,7 @@ upgrade() {
   # A repeated upgrade must not overwrite the previous version, or return a node to it that has left it.
   if ! same supnode $bin; then
     ln -f $bin $bin.previous
-  elif same supnode "/proc/$(systemctl show supnode -p MainPID --value)/exe"; then
+  elif same supnode "/proc/$(node_pid)/exe"; then
     report current
   fi
   install_supnode config check --quiet $etc/supnode.yaml

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	goruntime "runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,6 +43,11 @@ func Exec(ctx context.Context, conmon int, cgroup *os.File, p Process) (status i
 	specPath := fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), spec.Fd())
 	cmd := exec.CommandContext(ctx, runtime[0], append(runtime[1:], "exec", "--process", specPath, id)...)
 	cmd.Env, cmd.Dir, cmd.SysProcAttr = Environ(), "/", &syscall.SysProcAttr{Setsid: true, Setctty: p.Terminal != nil}
+	// The container may outlive a crash of this process, so the runtime gets a signal to pass on. The kernel
+	// sends it when the forking thread ends.
+	cmd.SysProcAttr.Pdeathsig = syscall.SIGTERM
+	goruntime.LockOSThread()
+	defer goruntime.UnlockOSThread()
 	if cgroup != nil {
 		cmd.SysProcAttr.UseCgroupFD, cmd.SysProcAttr.CgroupFD = true, int(cgroup.Fd())
 	}

@@ -22,14 +22,28 @@ const Supported = true
 const envHandover = "SUPNODE_HANDOVER"
 
 // The handover is read before main runs, so that no child process inherits its descriptors.
-var received, errReceived = receive()
+var received, errReceived = func() (*Handover, error) {
+	h, err := receive()
+	if ownKeeper == nil || err != nil {
+		return h, err
+	}
+	return ownKeeper.attach(h)
+}()
 
 // deathSignal is the main thread's parent death signal. It belongs to one thread, and the execve
 // keeps only that of its caller.
 var deathSignal = func() (signal int32) {
+	if ownKeeper != nil {
+		return int32(unix.SIGKILL)
+	}
 	_, _, _ = unix.Syscall(unix.SYS_PRCTL, unix.PR_GET_PDEATHSIG, uintptr(unsafe.Pointer(&signal)), 0)
 	return signal
 }()
+
+// keepDeathSignal prepares the calling thread, which must be locked, for an execve.
+func keepDeathSignal() error {
+	return os.NewSyscallError("prctl", unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(deathSignal), 0, 0, 0))
+}
 
 // Received returns the handover of the previous binary, or nil after an ordinary start.
 func Received() (*Handover, error) { return received, errReceived }
@@ -89,12 +103,17 @@ func (h *Handover) Exec(path string, args, env []string) error {
 	}
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	if err := unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(deathSignal), 0, 0, 0); err != nil {
-		return os.NewSyscallError("prctl", err)
+	if err := keepDeathSignal(); err != nil {
+		return err
 	}
 	syscall.ForkLock.RLock() // no fork may inherit the descriptors
 	defer syscall.ForkLock.RUnlock()
 	inherited := append([]int{fd}, h.fds...)
+	if k := ownKeeper; k != nil {
+		k.mu.Lock() // no frame may be cut off
+		defer k.mu.Unlock()
+		inherited, env = append(inherited, k.socket), append(env, fmt.Sprint(envKeeper, "=", k.pid))
+	}
 	setFlags(inherited, 0)
 	defer setFlags(inherited, unix.FD_CLOEXEC)
 	err = syscall.Exec(path, args, append(env, fmt.Sprintf("%s=%d:%d", envHandover, os.Getpid(), fd)))

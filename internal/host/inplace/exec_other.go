@@ -10,5 +10,13 @@ const Supported = false
 // Received returns nil.
 func Received() (*Handover, error) { return nil, nil }
 
+const noSignal, receiveCloseOnExec = 0, 0
+
+// OwnKeeper returns nil.
+func OwnKeeper() *Keeper { return nil }
+
+// BecomeKeeper always fails.
+func BecomeKeeper([]string) error { return errors.ErrUnsupported }
+
 // Exec always fails.
 func (*Handover) Exec(string, []string, []string) error { return errors.ErrUnsupported }

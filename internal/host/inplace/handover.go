@@ -36,6 +36,10 @@ type Handover struct {
 	Listeners   map[string]FD
 	Parts       map[string]cbor.RawMessage
 
+	// These are set after a crash, when the handover consists of the records that a keeper has held.
+	crash   *Crash
+	records map[string]*Handover
+
 	fds []int // -1 once taken
 	err error // the first failure of Keep or Put
 }
@@ -99,6 +103,12 @@ func (h *Handover) KeepFD(fd int) FD {
 // Keep is like KeepFD for a file or a socket.
 func (h *Handover) Keep(c syscall.Conn) (kept FD) {
 	h.fail(WithFD(c, func(fd int) error { kept = h.KeepFD(fd); return nil }))
+	return kept
+}
+
+// KeepIfOpen is like Keep, but returns 0 if the file is closed.
+func (h *Handover) KeepIfOpen(c syscall.Conn) (kept FD) {
+	_ = WithFD(c, func(fd int) error { kept = h.KeepFD(fd); return nil })
 	return kept
 }
 
@@ -173,6 +183,9 @@ func (h *Handover) Close() {
 		if fd >= 0 {
 			unix.Close(fd)
 		}
+	}
+	for _, record := range h.records {
+		record.Close()
 	}
 	*h = Handover{}
 }

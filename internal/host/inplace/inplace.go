@@ -3,6 +3,9 @@
 //
 // A [Handover] carries state and open descriptors across the execve. A [Gate] pauses listeners
 // without closing them, so that new connections wait in the kernel's queue.
+//
+// A node may also have a keeper: a parent process that holds the same state as records, and starts the
+// node again after a crash. [Keeper] is the node's link to it.
 package inplace
 
 import "context"

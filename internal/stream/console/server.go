@@ -29,6 +29,10 @@ type Streams struct {
 	// Resized yields the latest size of the client's terminal, for a program that has a terminal of its own.
 	// It is closed when the session ends.
 	Resized <-chan Size
+	// Input, if set, is the write end of a piped stdin, and InputComplete is closed at the true end of the
+	// input. A program that could outlive this process must not see EOF before that.
+	Input         *os.File
+	InputComplete <-chan struct{}
 	// Mask, if set, receives the mask for the credentials of the program. It is valid once the program has exited.
 	Mask *secret.Mask
 }
@@ -84,10 +88,12 @@ func relay(ctx context.Context, s [streamCount]*yamux.Stream, t *Terminal, run P
 		closeAll(theirs)
 		return 0, err
 	}
+	complete := make(chan struct{})
 	input.Go(func() {
 		// Only the true end of the input becomes EOF, or a program would act on a truncated script.
 		if _, err := io.Copy(ours[0], s[stdin]); err == nil && t == nil {
 			ours[0].Close()
+			close(complete)
 		}
 	})
 	var output sync.WaitGroup
@@ -97,7 +103,11 @@ func relay(ctx context.Context, s [streamCount]*yamux.Stream, t *Terminal, run P
 	}
 	resized := make(chan Size, 1)
 	input.Go(func() { followSize(ours[0], s[control], resized) })
-	status, err := run(ctx, Streams{Files: theirs, Terminal: t != nil, Resized: resized})
+	streams := Streams{Files: theirs, Terminal: t != nil, Resized: resized}
+	if t == nil {
+		streams.Input, streams.InputComplete = ours[0], complete
+	}
+	status, err := run(ctx, streams)
 	closeAll(theirs)
 	for _, f := range ours[1:] {
 		_ = f.SetReadDeadline(time.Now())

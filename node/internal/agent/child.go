@@ -125,7 +125,9 @@ func (m *Machine) handleSpawn(sp lease.Spawn) {
 	case !m.marks.isNew(sp.Key, sp.Inc): // this incarnation or a later one was already started or stopped
 		if !m.reports.resendExit(sp.Key, sp.Inc) {
 			m.refusedSpawns++
-			if m.marks.forgotten(sp.Key) {
+			if m.marks.lostInCrash(sp.Key, sp.Inc) { // it may have run, and does not run now
+				m.queueReport(fsm.Report{Key: sp.Key, Inc: sp.Inc, Kind: fsm.ReportEnded, Reason: sup.ExitNodeDown, Detail: LostInCrash})
+			} else if m.marks.forgotten(sp.Key) {
 				m.queueReport(fsm.Report{Key: sp.Key, Inc: sp.Inc, Kind: fsm.ReportInitFailed, Reason: sup.ExitError,
 					Detail: "the start order arrived too late to be distinguished from a duplicate"})
 			}
@@ -158,6 +160,7 @@ func (m *Machine) addChild(k sup.Key, c *child) {
 	}
 	if c.actor {
 		m.actors++
+		m.ranActors = true
 	}
 }
 

@@ -69,6 +69,7 @@
 //	keep                      what survives a lapse
 //	leave                     graceful leaves
 //	restart, handover         restarts in place, and the state that passes to the next process
+//	recovery                  the record that outlives a crash, and the machine that continues from it
 //	driver, driver_restart    the loop that steps the machine and performs its actions
 //	link, inbox               the queues from the leader and from the runners to that loop
 //	gate                      the second enforcement of the lease

@@ -31,6 +31,8 @@ type Options struct {
 	// Load explains the lapses of the lease. It may be nil.
 	Load   *overload.Monitor
 	Logger hclog.Logger
+	// Record, if set, stores what the next process needs after a crash, before any action that depends on it.
+	Record func(Record)
 }
 
 // RejectedError is returned by Run when the cluster refuses this node.
@@ -70,6 +72,7 @@ type Driver struct {
 
 	// These fields belong to the goroutine of Run.
 	machine   *Machine
+	recorded  Record          // the last that Options.Record was given
 	link      *link           // the latest stream, which may have closed
 	timer     <-chan struct{} // fires at the time of the latest Wake; nil after it has fired
 	stopTimer func()
@@ -357,7 +360,9 @@ func (d *Driver) step(evs ...Event) {
 	if d.machine.isExitDue(now) && d.gate.verifyFence() {
 		evs = append(slices.Clip(evs), FenceVerified{})
 	}
-	for _, a := range d.machine.StepAll(evs, now) {
+	actions := d.machine.StepAll(evs, now)
+	d.record()
+	for _, a := range actions {
 		d.perform(a)
 	}
 	s := d.machine.Status()

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/supnode/supnode/fsm"
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 var errStopped = errors.New("the agent has stopped")
@@ -76,7 +77,38 @@ func (d *Driver) Import(state []byte) error {
 	if err != nil {
 		return err
 	}
+	d.adopt(m)
+	return nil
+}
+
+// Recover is like Import after a crash. It returns the lease with which the runner of commands must begin.
+func (d *Driver) Recover(r Record, remains Remains) Lease {
+	m, l := Recover(d.o.Agent, r, remains, d.o.Clock.Now())
+	d.adopt(m)
+	return l
+}
+
+// ReportCrash sets Config.Crash and Config.CrashReport, which may be known only once the guardian has
+// answered. Call it before Run.
+func (d *Driver) ReportCrash(cause *sup.Crash, report string) {
+	d.o.Agent.Crash, d.o.Agent.CrashReport = cause, report
+}
+
+// record passes the machine's record on if it has changed.
+func (d *Driver) record() {
+	if d.o.Record == nil {
+		return
+	}
+	if r := d.machine.Record(); r != d.recorded {
+		d.recorded = r
+		d.o.Record(r)
+	}
+}
+
+// adopt makes the driver continue with the machine of an earlier process.
+func (d *Driver) adopt(m *Machine) {
 	d.machine, d.status = m, m.Status()
+	d.record()
 	// The previous process may not have saved a lease that changed just before the restart, and no
 	// grant will differ from the imported one.
 	d.unsaved <- Remember{Gen: m.gen, Lease: fsm.Lease{TTL: m.ttl, H: m.renewInterval}}
@@ -85,5 +117,4 @@ func (d *Driver) Import(state []byte) error {
 			d.gate.children[incarnationID{k, c.inc}] = true // only commands outlast a restart
 		}
 	}
-	return nil
 }

@@ -132,10 +132,10 @@ func Import(cfg Config, state []byte) (*Machine, error) {
 		}
 		m.addChild(x.Key, c)
 	}
-	m.marks.floor = h.Floor
+	m.marks.floor, m.marks.top = h.Floor, h.Floor
 	if !m.mutant(HandoverLosesMarks) {
 		for _, x := range h.Marks {
-			m.marks.highest[x.Key] = x.Inc
+			m.marks.raise(x.Key, x.Inc)
 		}
 	}
 	if !m.mutant(HandoverLosesReports) {

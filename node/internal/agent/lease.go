@@ -73,6 +73,11 @@ func (m *Machine) handleGrant(g lease.Grant) {
 		m.minLeft = min(m.minLeft, m.deadline-m.now)
 	}
 	m.setDeadline(until)
+	if first && !m.marks.lost.IsZero() {
+		// The session has resumed every keep command of the last one, also those whose exit was lost in a
+		// crash. Only a list of the children makes the leader ask about them.
+		m.stream.listAt = m.now
+	}
 	if first {
 		early := m.earlySpawns
 		m.earlySpawns = nil

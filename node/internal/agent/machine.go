@@ -50,6 +50,9 @@ type Config struct {
 	Extension int64        // length of the lease for a restart in place, ns; 0 means 30 s
 	Mutant    Mutant       // a rule that the simulation disables; empty in production
 
+	// CrashReport describes the crash of the previous process for an event, if the node has a keeper.
+	CrashReport string
+
 	local bool // no other node can take over, so the lease has no deadline
 }
 
@@ -119,6 +122,10 @@ type Machine struct {
 	// resumes keep commands (K4).
 	marks   marks
 	reports reports
+
+	ranActors     bool // a crash of this process must end its session (S46)
+	endedByCrash  bool // a crash has ended the last session, and the next Register must give its cause
+	crashReported bool // the cluster has Config.CrashReport
 
 	restart    restart
 	restartSeq uint64 // the number of the latest RestartStep
@@ -238,6 +245,7 @@ func (m *Machine) handle(ev Event) {
 
 // runDueWork performs the work that is due and computes the next wake-up time.
 func (m *Machine) runDueWork() {
+	m.reportCrash()
 	m.advanceRestart()
 	if m.deadline != 0 && !m.mutant(NoSelfFence) {
 		m.wakeBy(m.deadline)

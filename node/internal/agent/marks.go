@@ -17,6 +17,8 @@ type marks struct {
 	highest map[sup.Key]sup.Incarnation
 	// floor is the mark of every child that has no entry in highest.
 	floor sup.Incarnation
+	// top is the highest mark. lost is the top of a crashed process, whose other marks are gone.
+	top, lost sup.Incarnation
 }
 
 func newMarks() marks { return marks{highest: map[sup.Key]sup.Incarnation{}} }
@@ -35,10 +37,18 @@ func (m *marks) forgotten(k sup.Key) bool {
 	return !ok
 }
 
+// lostInCrash reports whether only a crashed process knew if inc has run here.
+func (m *marks) lostInCrash(k sup.Key, inc sup.Incarnation) bool {
+	return m.forgotten(k) && !m.lost.Less(inc)
+}
+
 // raise sets the mark of k to inc, unless it is already higher.
 func (m *marks) raise(k sup.Key, inc sup.Incarnation) {
 	if m.isNew(k, inc) {
 		m.highest[k] = inc
+	}
+	if m.top.Less(inc) {
+		m.top = inc
 	}
 	if len(m.highest) > maxMarks {
 		m.prune()

@@ -42,5 +42,13 @@ const (
 	HandoverLosesReports Mutant = "handover_loses_reports"
 )
 
+// The mutants of the recovery from a crash.
+const (
+	// RecoveryWithoutFloor forgets which incarnations the crashed process has started or stopped (A5).
+	RecoveryWithoutFloor Mutant = "recovery_without_floor"
+	// RecoveryExtendsLease gives the next process a whole lease instead of the rest of the last (A1).
+	RecoveryExtendsLease Mutant = "recovery_extends_lease"
+)
+
 // mutant reports whether mutant x is enabled.
 func (m *Machine) mutant(x Mutant) bool { return m.cfg.Mutant == x }

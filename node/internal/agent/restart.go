@@ -66,6 +66,8 @@ type restart struct {
 	// needsResume is set while the cluster may list a restart of this node that Resume has yet to
 	// end. No other restart begins until then.
 	needsResume bool
+	// reportsCrash means that there is no restart, and Resume only reports a crash of the previous process.
+	reportsCrash bool
 	// term is the term of the only server when it announced its restart. A later term shows that
 	// the server is back. It is used only in awaitingServer.
 	term leaderTerm
@@ -178,6 +180,7 @@ func (m *Machine) handleStepReply(a lease.RestartReply) {
 	r.step = nil
 	switch {
 	case c.Resume != nil:
+		m.crashReported = m.crashReported || r.reportsCrash
 		*r = restart{}
 	case a.Refused != "":
 		r.needsResume = false
@@ -248,7 +251,7 @@ func (m *Machine) sendStep() {
 // the restart (U5). The order matters, because the leader stops honoring the extension when it
 // applies Resume.
 func (m *Machine) retractExtension() {
-	r, c := &m.restart, &m.cfg
+	r := &m.restart
 	if m.deadline > m.grantedUntil && !m.mutant(ExtensionNotRetracted) {
 		if !m.stream.granted || m.grantedUntil-m.now < m.ttl/2 {
 			return // wait for a grant on this stream that leaves at least half of a lease
@@ -256,9 +259,15 @@ func (m *Machine) retractExtension() {
 		m.setDeadline(m.grantedUntil)
 	}
 	r.stage = resuming
-	m.beginStep(fsm.RestartStep{Resume: &fsm.Resumed{
-		Failure: r.failure, Admin: c.Admin, Tags: c.Tags, Behaviors: c.Behaviors, Level: c.Level, Loopback: c.Loopback,
-	}})
+	m.beginStep(fsm.RestartStep{Resume: m.describeProcess()})
+}
+
+// describeProcess returns the content of the step that ends a restart.
+func (m *Machine) describeProcess() *fsm.Resumed {
+	c := &m.cfg
+	return &fsm.Resumed{
+		Failure: m.restart.failure, Admin: c.Admin, Tags: c.Tags, Behaviors: c.Behaviors, Level: c.Level, Loopback: c.Loopback,
+	}
 }
 
 // stopActor stops an actor that could not be moved, and confirms that once it has exited (U3).

@@ -257,7 +257,7 @@ func (m *Machine) register() {
 			Voter: c.Voter, Tags: c.Tags, Behaviors: c.Behaviors, Level: c.Level, Resumes: a.resumes,
 			Reconnects: !m.lastSession.IsZero(), Instance: c.Instance, Loopback: c.Loopback,
 		}
-		if m.lastSession.IsZero() {
+		if m.lastSession.IsZero() || m.endedByCrash {
 			r.Crash = c.Crash
 		}
 		m.sendRequest(lease.FromAgent{Register: r})
@@ -305,7 +305,7 @@ func (m *Machine) handleRegistered(r lease.Registered) {
 	m.stream.gen = max(m.stream.gen, r.Session.Gen)
 	m.stream.nodeSession = r.Session
 	m.session, m.lastSession, m.deadline = r.Session, r.Session, 0
-	m.pendingRenewals, m.discardReason = nil, ""
+	m.pendingRenewals, m.discardReason, m.endedByCrash = nil, "", false
 	if !resumed || m.mutant(LapseClearsMarks) {
 		m.marks = newMarks()
 	}

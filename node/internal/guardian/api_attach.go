@@ -39,7 +39,7 @@ func (r *Runner) Attach(ctx context.Context, k sup.Key, inc sup.Incarnation, s c
 	go func() {
 		_, err := io.Copy(client.input, s.Files[0])
 		if err == nil {
-			client.input.Close()
+			r.closeInput(t)
 		}
 		complete <- !errors.Is(err, os.ErrDeadlineExceeded) // the command need not read all its input
 	}()

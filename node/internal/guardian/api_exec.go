@@ -60,6 +60,9 @@ func (r *Runner) Exec(
 	}
 	defer t.process.guests.Add(-1)
 	defer r.inLoop(func() { r.forgetGuest(g) })
+	exited := make(chan struct{})
+	defer close(exited)
+	r.holdInput(exited, g, s)
 	if s.Mask != nil {
 		*s.Mask = t.mask()
 	}
@@ -91,6 +94,22 @@ func (r *Runner) Exec(
 		return status, errors.New(t.mask().Apply(err.Error()))
 	}
 	return status, nil
+}
+
+// holdInput keeps the stdin of a guest open through a crash, until its input is complete or it has exited.
+func (r *Runner) holdInput(exited <-chan struct{}, g *guest, s console.Streams) {
+	keeper := r.config.Keeper
+	if keeper == nil || s.Input == nil {
+		return
+	}
+	keeper.Hold(inputRecord(g.number), s.Input)
+	go func() { // it ends with Exec
+		select {
+		case <-s.InputComplete:
+		case <-exited:
+		}
+		keeper.Forget(inputRecord(g.number))
+	}()
 }
 
 func (r *Runner) execOnHost(ctx context.Context, t *task, g *guest, command, env []string, s console.Streams) (int, error) {

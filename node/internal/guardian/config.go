@@ -12,6 +12,7 @@ import (
 	"github.com/supnode/supnode/internal/container/podman"
 	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/host/inplace"
+	"github.com/supnode/supnode/node/internal/agent"
 	"github.com/supnode/supnode/node/internal/guardian/internal/account"
 	"github.com/supnode/supnode/node/internal/guardian/internal/wire"
 	sup "github.com/supnode/supnode/supervisor"
@@ -33,6 +34,9 @@ type Config struct {
 	// Crash is the file to which package crash directs fatal errors, or nil. The guardian reads it
 	// after this process dies.
 	Crash *os.File
+
+	// Keeper, if set, holds what [Reclaim] needs after a crash. The guardian then watches it instead of this process.
+	Keeper *inplace.Keeper
 
 	Allow      Allow
 	DenyEnv    Deny
@@ -160,3 +164,7 @@ type Health struct {
 
 // ErrPauseTooLong is returned by Runner.Pause if its work has not ended in time.
 var ErrPauseTooLong = errors.New("the pause has reached its limit")
+
+// An Adopter is given what [Reclaim] has found, and returns the lease of the commands. oom is set if the
+// kernel has recently killed a process for lack of memory, which may have been the crashed one.
+type Adopter func(remains agent.Remains, oom *sup.Crash) (agent.Lease, error)

@@ -20,7 +20,8 @@
 //	}
 //
 // In a restart in place, [Runner.Freeze] and [Runner.Save] hand the guardian and its commands over to
-// the next binary, which calls [Resume] instead of [Start].
+// the next binary, which calls [Resume] instead of [Start]. After a crash, the next process calls
+// [Reclaim] with the records that the node's keeper has held.
 //
 // The program's own child processes are never killed or reaped. Package internal/mark describes how
 // processes are attributed to commands, and internal/daemon is the guardian process.
@@ -70,7 +71,7 @@
 //	lifecycle_                  the steps of a start, of probes, of a stop and of an exit
 //	loop                        the event loop, which turns requests and reports into those steps
 //	api                         the constructor, and the requests of the agent and of clients
-//	handover                    restarts in place
+//	handover                    restarts in place, and the recovery from a crash
 //
 // # Goroutines
 //

@@ -14,50 +14,12 @@ import (
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/agent"
 	"github.com/supnode/supnode/node/internal/guardian/internal/boottime"
-	"github.com/supnode/supnode/node/internal/guardian/internal/cgroup"
 	"github.com/supnode/supnode/node/internal/guardian/internal/logstore"
 	"github.com/supnode/supnode/node/internal/guardian/internal/proc"
 	"github.com/supnode/supnode/node/internal/guardian/internal/runrecord"
 	"github.com/supnode/supnode/node/internal/guardian/internal/wire"
-	sup "github.com/supnode/supnode/supervisor"
+	"golang.org/x/sys/unix"
 )
-
-// runnerPart is the name of savedRunner in a handover.
-const runnerPart = "runner"
-
-// savedRunner is the state of a frozen runner. The next release decodes it by its field names, so those
-// never change. Told is the session that the guardian knows, Fenced is Runner.fencedAt, and Fence is
-// Runner.fenceBudget.
-type savedRunner struct {
-	At       agent.Instant
-	Policy   string // see Config.policy
-	LockPath string
-	Timer    inplace.FD
-	Guardian savedGuardian
-	Cgroups  cgroup.SavedTree
-	Logs     logstore.Saved
-
-	Session, Told, Lapsed sup.Session
-	Deadline, Fenced      agent.Instant
-	Fence                 int64
-	LastNumber            uint64
-	Tasks                 []savedTask
-}
-
-type savedGuardian struct {
-	PID       int
-	Version   int
-	Socket    inplace.FD
-	Cgroup    *cgroup.SavedGroup
-	Age       time.Duration
-	LockLimit uint64
-}
-
-// policy describes the settings that decide which commands may start.
-func (c Config) policy() string {
-	return fmt.Sprintf("%q %q %q %q %t",
-		[]string(c.Allow), []string(c.DenyEnv), []string(c.Users), []string(c.Volumes), c.Containers != nil)
-}
 
 // Save adds the state of a frozen runner to a handover, from which [Resume] continues.
 func (r *Runner) Save(h *inplace.Handover) error {
@@ -65,17 +27,10 @@ func (r *Runner) Save(h *inplace.Handover) error {
 	defer r.mu.Unlock()
 	r.saved = true
 	g := r.guardian
-	s := savedRunner{
-		At: boottime.Now(), Policy: r.config.policy(), LockPath: r.config.Lock.path, Timer: h.KeepFD(r.timer),
-		Guardian: savedGuardian{
-			PID: g.process.Pid, Version: g.version, Socket: h.Keep(g.conn), Cgroup: g.cgroup.Save(h),
-			Age: time.Since(g.since), LockLimit: g.lockLimit,
-		},
-		Cgroups: r.cgroups.Save(), Logs: logstore.Save(r.logs),
-		Session: r.session, Told: r.loop.sentSession, Lapsed: r.lapsed,
-		Deadline: r.deadline, Fenced: r.fencedAt, Fence: r.fenceBudget,
-		LastNumber: r.loop.lastNumber,
-	}
+	s := r.saveGuardian(h, g)
+	s.Logs, s.LastNumber = logstore.Save(r.logs), r.loop.lastNumber
+	s.Session, s.Told, s.Lapsed = r.session, r.loop.sentSession, r.lapsed
+	s.Deadline, s.Fenced, s.Fence = r.deadline, r.fencedAt, r.fenceBudget
 	// Refused tasks are not in r.tasks, but their exits have yet to be reported.
 	refused := slices.DeleteFunc(slices.Clone(r.unprepared), func(t *task) bool { return t.refusal == "" })
 	for _, t := range slices.AppendSeq(refused, maps.Values(r.tasks)) {
@@ -95,27 +50,10 @@ func (r *Runner) Save(h *inplace.Handover) error {
 // makes the guardian kill the commands.
 func Resume(c Config, h *inplace.Handover, sink func(agent.Event)) (*Runner, error) {
 	var s savedRunner
-	if err := h.Get(runnerPart, &s); err != nil {
-		return nil, err
-	}
-	c.Lock = &Lock{path: s.LockPath}
-	if err := c.complete(); err != nil {
-		return nil, err
-	}
-	g, err := s.Guardian.restore(h, c)
+	r, g, err := s.restore(c, h, sink)
 	if err != nil {
 		return nil, err
 	}
-	alarm, err := boottime.NewAlarm()
-	if err != nil {
-		return nil, err
-	}
-	record, err := runrecord.Write(c.DataDir, c.NodeID)
-	if err != nil {
-		c.Logger.Warn("cannot write run record; new commands get no child socket", "error", err)
-	}
-	logstore.Restore(c.Logs, s.Logs)
-	r := newRunner(c, sink, h.TakeFD(s.Timer), alarm, s.Cgroups.Restore(c.Logger), record)
 	r.session, r.lapsed = s.Session, s.Lapsed
 	r.deadline, r.fencedAt, r.fenceBudget = s.Deadline, s.Fenced, s.Fence
 	if r.fencedAt != 0 {
@@ -137,7 +75,9 @@ func Resume(c Config, h *inplace.Handover, sink func(agent.Event)) (*Runner, err
 	r.setAlarm()
 	for _, t := range running {
 		r.reattach(t)
+		r.recordTask(t)
 	}
+	c.Keeper.Commit() // before the event loop outdates the records of the previous binary
 	if c.policy() != s.Policy {
 		r.work.Go(func() { r.warnForbidden(running) })
 	}
@@ -146,9 +86,36 @@ func Resume(c Config, h *inplace.Handover, sink func(agent.Event)) (*Runner, err
 	return r, nil
 }
 
+// restore reads s from h, and returns a runner without tasks and the guardian that it has yet to adopt.
+func (s *savedRunner) restore(c Config, h *inplace.Handover, sink func(agent.Event)) (*Runner, *guardian, error) {
+	if err := h.Get(runnerPart, s); err != nil {
+		return nil, nil, err
+	}
+	c.Lock = &Lock{path: s.LockPath}
+	if err := c.complete(); err != nil {
+		return nil, nil, err
+	}
+	g, err := s.Guardian.restore(h, c)
+	if err != nil {
+		return nil, nil, err
+	}
+	alarm, err := boottime.NewAlarm()
+	if err != nil {
+		return nil, nil, err
+	}
+	record, err := runrecord.Write(c.DataDir, c.NodeID)
+	if err != nil {
+		c.Logger.Warn("cannot write run record; new commands get no child socket", "error", err)
+	}
+	logstore.Restore(c.Logs, s.Logs)
+	return newRunner(c, sink, h.TakeFD(s.Timer), alarm, s.Cgroups.Restore(c.Logger), record), g, nil
+}
+
 func (s savedGuardian) restore(h *inplace.Handover, c Config) (*guardian, error) {
 	// A frozen runner does not reap its guardian, so the PID is still valid even if it has exited.
-	if stat, found := proc.ReadStat(s.PID); !found || stat.Parent != os.Getpid() {
+	// After a crash, its parent is the keeper.
+	stat, found := proc.ReadStat(s.PID)
+	if !found || stat.Parent != os.Getpid() && stat.Parent != inplace.MainPID() {
 		return nil, errors.New("the guardian is not a child of this process")
 	}
 	process, err := os.FindProcess(s.PID)
@@ -163,7 +130,10 @@ func (s savedGuardian) restore(h *inplace.Handover, c Config) (*guardian, error)
 	g.version, g.lockLimit = s.Version, s.LockLimit
 	g.cgroup = s.Cgroup.Restore(h, c.Logger)
 	g.since = time.Now().Add(-s.Age)
-	return g, nil
+	if stat.Parent != os.Getpid() {
+		g.pidfd, err = unix.PidfdOpen(s.PID, 0)
+	}
+	return g, err
 }
 
 // warnForbidden logs the running commands that the node could not start again.

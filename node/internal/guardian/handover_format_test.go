@@ -80,7 +80,7 @@ func TestEveryTaskFieldIsSavedOrTransient(t *testing.T) {
 				return found
 			})
 			if !saved && !slices.Contains(strings.Fields(c.transient), f.Name) {
-				t.Errorf("%s.%s is neither saved in handover_task.go nor listed here as transient", c.live.Name(), f.Name)
+				t.Errorf("%s.%s is neither saved in task_saved.go nor listed here as transient", c.live.Name(), f.Name)
 			}
 		}
 	}

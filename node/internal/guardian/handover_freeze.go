@@ -135,7 +135,7 @@ func (r *Runner) unsettled() error {
 		return errors.New("a program of supnode exec has not exited")
 	case len(r.loop.attached) > 0:
 		return errors.New("a job is still attached to its client")
-	case len(r.loop.probes) > 0:
+	case len(r.loop.probes) > 0 || len(r.loop.strays) > 0:
 		return errors.New("a canceled probe has not exited")
 	case len(r.loop.queue) > 0 || len(r.guardian.reports) > 0 || r.backgroundJobs.Load() > 0:
 		return errors.New("commands are still being started or cleaned up")

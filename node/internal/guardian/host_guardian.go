@@ -49,6 +49,7 @@ type guardian struct {
 	since   time.Time
 	version int // the format.Version of its binary, which is older than ours after a restart in place
 
+	pidfd     int    // set if its parent is the keeper
 	lockLimit uint64 // its hard RLIMIT_LOCKS, the base of command marks
 }
 
@@ -105,7 +106,7 @@ func fork(c Config, timer int, record *runrecord.Record) (*guardian, error) {
 	if c.Crash != nil {
 		crashes = keep(dupOf(c.Crash))
 	}
-	if fd, err := unix.PidfdOpen(os.Getpid(), 0); err == nil { // since Linux 5.3
+	if fd, err := unix.PidfdOpen(inplace.MainPID(), 0); err == nil { // since Linux 5.3
 		self = keep(fd, nil)
 	}
 	if fd, err := unix.Open(cgroup.OOMFile(), unix.O_RDONLY|unix.O_CLOEXEC, 0); err == nil { // it only explains a crash
@@ -245,6 +246,12 @@ func (g *guardian) follow(gate sync.Locker) {
 	}()
 	// Wait for the exit without reaping, so that the PID stays valid while the runner is frozen.
 	for errors.Is(unix.Waitid(unix.P_PID, g.process.Pid, new(unix.Siginfo), unix.WEXITED|unix.WNOWAIT, nil), unix.EINTR) {
+	}
+	if g.pidfd != 0 { // waitid has failed
+		for n := 0; n < 1; {
+			n, _ = unix.Poll([]unix.PollFd{{Fd: int32(g.pidfd), Events: unix.POLLIN}}, -1)
+		}
+		unix.Close(g.pidfd)
 	}
 	gate.Lock()
 	g.wait()

@@ -45,9 +45,15 @@ func (r *Runner) abandonAttachment(t *task) {
 		if a.required {
 			r.cutOff(t)
 		} else {
-			a.input.Close()
+			r.closeInput(t)
 		}
 	}
+}
+
+// closeInput ends the stdin of a command with attach.
+func (r *Runner) closeInput(t *task) {
+	r.config.Keeper.Forget(inputRecord(t.number))
+	t.output.client.input.Close()
 }
 
 // cutOff kills a command whose client cannot complete its input.
@@ -57,7 +63,7 @@ func (r *Runner) cutOff(t *task) { r.touch(t.id(), func(t *task) { t.kill.reques
 func (r *Runner) releaseAttachment(t *task) {
 	if a := t.output.client; a != nil {
 		r.abandonAttachment(t)
-		a.input.Close()
+		r.closeInput(t)
 		close(a.finished)
 	}
 }

@@ -84,5 +84,6 @@ func (r *Runner) onContainerLaunched(t *task) {
 		r.markReady(t)
 	default:
 		r.awaitReady(t)
+		r.recordTask(t)
 	}
 }

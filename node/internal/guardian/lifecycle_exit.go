@@ -144,5 +144,6 @@ func (r *Runner) finish(t *task, e agent.Ended) {
 	if e.Reason == sup.ExitError || e.Reason == sup.ExitNormal && !t.spawn.MayEnd {
 		r.failedRuns.record(t.spawn.Key, t.excerptSource())
 	}
+	r.forgetTask(t) // first, or the record of its successor could exist beside it
 	r.sink(e)
 }

@@ -37,7 +37,7 @@ func (r *Runner) advanceProbes(t *task) {
 		r.passReadiness(t)
 		return
 	}
-	if r.loop.freezing || r.loop.pause.covers(t) {
+	if r.loop.freezing || r.loop.pause.covers(t) || r.hasStrayProbe(t) {
 		return
 	}
 	schedules, next := t.probes.active(), never
@@ -87,6 +87,7 @@ func (r *Runner) reportRecheck(t *task) {
 	recheck := t.probes.recheck
 	why, changed := recheck.change(boottime.Now())
 	if changed {
+		r.recordTask(t)
 		r.sink(agent.Rechecked{Key: t.spawn.Key, Inc: t.spawn.Inc, Unready: why})
 	}
 	t.probes.unready.Store(recheck != nil && recheck.unready)

@@ -59,6 +59,7 @@ func (r *Runner) markReady(t *task) {
 	r.expectClient(t)
 	r.startProbes(t)
 	r.resetWatchdog(t)
+	r.recordTask(t)
 }
 
 // onStartTimeout handles a command that is not ready at its init_timeout.

@@ -112,6 +112,10 @@ func (r *Runner) sendSpawn(t *task) {
 	r.mu.Lock()
 	t.process.mayExist = true
 	r.mu.Unlock()
+	r.recordTask(t) // first, so that the guardian never runs a command without a record
+	if a := t.output.client; a != nil {
+		r.config.Keeper.Hold(inputRecord(t.number), a.input)
+	}
 	streams := r.streamsOf(t)
 	if err := r.guardian.spawn(&t.start.request, t.output, r.cgroupOf(t), streams...); err != nil {
 		r.finish(t, t.initFailed(err.Error()))

@@ -57,7 +57,10 @@ func (r *Runner) advanceStop(t *task) {
 	timeout, endsWait := time.Duration(t.stop.timeout), t.stop.endsWait
 	r.mu.Unlock()
 
-	t.stop.begun = true
+	if !t.stop.begun {
+		t.stop.begun = true
+		r.recordTask(t) // before the signal, or its exit would look like its own after a crash
+	}
 	var next agent.Instant
 	switch now := boottime.Now(); {
 	case t.stop.signalled && now >= killAt:
@@ -94,6 +97,7 @@ func (r *Runner) sendStopSignal(t *task, killAt agent.Instant) agent.Instant {
 		target = toMain
 	}
 	r.watchSurvivors(t, s)
+	defer r.recordTask(t) // a repeated signal is better than a lost one
 	if target == toGroup && !t.isContainer() && !t.kill.isFailure() {
 		r.signalAndWait(t, s)
 	} else {

@@ -27,6 +27,7 @@ func (r *Runner) adoptGuardian(g *guardian) {
 	r.guardian = g
 	r.mu.Unlock()
 	r.loop.sentSession, r.loop.lastHeard = sup.Session{}, time.Now()
+	r.recordGuardian(g)
 	r.work.Go(func() { g.follow(r.reportGate.RLocker()) })
 }
 
@@ -65,6 +66,7 @@ func (r *Runner) onSwept() {
 	if r.loop.guardianExiting {
 		return
 	}
+	clear(r.loop.strays)
 	r.loseProbes()
 	r.loseGuests()
 	r.sink(agent.GuardianLost{}) // first, so that the exits below do not count as crashes (A6, S16)

@@ -41,6 +41,10 @@ func (r *Runner) onExit(e wire.Exit) {
 	if !r.loop.guardianExiting {
 		r.send(wire.Order{Acks: []uint64{e.ID}})
 	}
+	if t := r.loop.strays[e.ID]; t != nil {
+		r.revisit(t)
+	}
+	delete(r.loop.strays, e.ID)
 	if p := r.loop.probes[e.ID]; p != nil {
 		r.onProbeExit(p, e)
 	}
@@ -109,6 +113,9 @@ func (r *Runner) onNotified(t *task, n *wire.Notification) {
 		r.resetWatchdog(t)
 	}
 	t.extendTimeout(n.Extend)
+	if n.Watchdog != nil {
+		r.recordTask(t)
+	}
 	r.applyRequests(t)
 	if n.Trigger && !t.isEnding() && !s.aborted { // the command has sent WATCHDOG=trigger
 		r.abort(t, "watchdog triggered by the command", "")

@@ -81,6 +81,7 @@ type loop struct {
 	probes     map[uint64]*probe
 	guests     map[uint64]*guest
 	attached   map[uint64]func() // detaches a client of Attach
+	strays     map[uint64]*task  // the killed probes and guests of a crashed process; a guest has no task
 
 	prepared         chan preparedTask
 	queue            []*task     // prepared tasks waiting to be sent

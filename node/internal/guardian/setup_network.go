@@ -141,6 +141,9 @@ func (r *Runner) setUpNetwork(ctx context.Context, t *task) inplace.Socket {
 	names, listErr := r.awaitListed(ctx, t)
 	for poll.Sleep(ctx, launchPoll) {
 		if socket, done := r.answerHook(ctx, t, names, listErr); done {
+			if r.config.Keeper != nil {
+				r.inLoop(func() { r.recordTask(t) })
+			}
 			return socket
 		}
 	}

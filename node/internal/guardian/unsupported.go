@@ -33,6 +33,11 @@ func Resume(Config, *inplace.Handover, func(agent.Event)) (*Runner, error) {
 	return nil, errors.ErrUnsupported
 }
 
+// Reclaim always fails.
+func Reclaim(Config, *inplace.Handover, func(agent.Event), Adopter) (*Runner, error) {
+	return nil, errors.ErrUnsupported
+}
+
 // Freeze always fails.
 func (*Runner) Freeze(context.Context) (thaw func(), err error) { return nil, errors.ErrUnsupported }
 

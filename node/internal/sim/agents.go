@@ -22,6 +22,7 @@ type agentDriver struct {
 
 	busyUntil      int64 // see bulkPlan
 	changedCluster bool
+	crashesInStep  bool             // see crashNode
 	restarting     bool             // in place
 	restartStep    *fsm.RestartStep // the newest
 }
@@ -31,6 +32,7 @@ func newAgentDriver(p *process) *agentDriver { return &agentDriver{p: p} }
 // begin creates the state machine of a newly started process.
 func (a *agentDriver) begin() {
 	a.machine = agent.New(a.config())
+	a.p.h.keeper.committed = true
 	a.run()
 }
 
@@ -60,13 +62,8 @@ func (a *agentDriver) step(ev agent.Event) {
 	if r := a.p.runner; r.isFenced && r.verifyFence() {
 		evs = append(evs, agent.FenceVerified{})
 	}
-	for _, act := range a.machine.StepAll(evs, a.p.h.local()) {
-		a.do(act)
-		if a.p.dead {
-			return
-		}
-	}
-	if w.tracing() {
+	a.perform(a.machine.StepAll(evs, a.p.h.local()))
+	if w.tracing() && !a.p.dead {
 		if _, tick := ev.(agent.Tick); !tick {
 			w.tracef("%s agent <- %s", a.p.h.name, show(ev))
 		}

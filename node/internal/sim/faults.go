@@ -122,6 +122,8 @@ func (w *World) injectFault(k faultKind) bool {
 		return w.freezeDisks(w.length(ttl))
 	case faultRestart:
 		return w.restartInPlace(h)
+	case faultCrash:
+		return w.crashNode(h)
 	case faultCopy:
 		return w.copyHost(h)
 	case faultServers:

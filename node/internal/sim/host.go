@@ -24,6 +24,7 @@ type host struct {
 	on      bool   // powered; a host without power answers nothing
 	proc    *process
 	guard   *guardian
+	keeper  keeper
 	lives   []*life // running commands and Go children, in start order
 
 	booting bool
@@ -95,12 +96,12 @@ func (h *host) boot() {
 		return
 	}
 	h.booting, h.away = false, false
-	h.proc, h.crash = newProcess(h), nil
+	h.proc, h.crash, h.keeper = newProcess(h), nil, keeper{}
 	w.tracef("%s boots: process %d", h.name, h.proc.id)
 	h.proc.start()
 }
 
-// kill is kill -9 of the process: its memory and its Go children are gone, its streams break, its guardian notices.
+// kill is kill -9 of the process and its keeper: its memory and its Go children are gone, its streams break, its guardian notices.
 func (h *host) kill(back int64) {
 	p := h.proc
 	if p == nil {
@@ -154,7 +155,7 @@ func (h *host) killGuardian() {
 		l.kill(h.w.upTo(9*millisecond), sup.ExitKilled)
 	}
 	h.changed()
-	if h.proc != nil {
+	if h.proc != nil && !h.keeper.recovering {
 		h.proc.runner.onGuardianLost(lost)
 	}
 }

@@ -45,7 +45,8 @@ var (
 	AgentMutants = []string{"no_self_fence", "lease_from_answer", "spawn_without_session_check", "spawn_without_incarnation_check",
 		"stop_does_not_raise_mark", "register_before_stopped", "fence_not_first_on_resume", "register_any_nonce", "register_with_session",
 		"lapse_clears_marks", "lapse_clears_reports",
-		"extension_of_any_step", "extension_not_retracted", "handover_loses_marks", "handover_loses_reports"}
+		"extension_of_any_step", "extension_not_retracted", "handover_loses_marks", "handover_loses_reports",
+		"recovery_without_floor", "recovery_extends_lease"}
 	LeaderMutants = []string{"answer_before_commit", "no_wait", "grant_before_commit", "wait_one_short", "no_l3", "no_l4",
 		"grant_any_session", "proof_after_restore", "smaller_wait", "read_without_index", "spawns_not_resent", "leftovers_forgotten",
 		"orphan_waits_for_running", "schedule_ignores_local_time", "schedule_never_expires", "stop_before_turn", "move_without_turn",
@@ -60,7 +61,7 @@ var (
 		"stops_at_once", "levels_at_once", "tags_of_others", "hung_leader_stays", "leader_clock_trusted",
 		"term_saved_after_vote", "transfer_without_disks", "grant_beside_before_commit", "no_relay", "no_early_search", "relay_loss_is_proof", "relay_grants",
 		"restart_refusal_ignored", "instance_ignores_boot", "stale_offer_handled", "start_drops_keys", "tunnel_is_proof",
-		"undecodable_is_crash", "verification_ignores_actors", "verification_ignores_daemons"}
+		"undecodable_is_crash", "verification_ignores_actors", "verification_ignores_daemons", "record_after_actions"}
 	ServerMutants = []string{"emptied_disk_votes", "begins_again", "file_counts", "vote_at_once", "new_disk_is_the_former", "removed_though_needed",
 		"former_servers_go_on", "restored_by_raft", "version_of_the_program", "upgraded_too_early", "older_server_added",
 		"sibling_taken_for_own", "bootstrap_ignores_leases", "bootstrap_ignores_keeps"}

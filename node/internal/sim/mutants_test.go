@@ -177,6 +177,10 @@ var mutants = []struct {
 	{"extension_not_retracted", withRestarts(every{faultPartition: 1500}, cutOffAgents), 20, safety},
 	{"handover_loses_marks", withRestarts(nil, func(p *Plan) { p.GoShare, p.Stale, p.Crash = 0, 50, 500*millisecond }), 60, safety},
 	{"handover_loses_reports", withRestarts(nil, func(p *Plan) { p.GoShare, p.Crash, p.Commit = 0, 500*millisecond, 100*millisecond }), 40, []string{"I4"}},
+	// The recovery from a crash.
+	{"recovery_without_floor", withCrashes(nil, replayedOrders), 20, safety},
+	{"record_after_actions", withCrashes(nil, replayedOrders), 100, safety},
+	{"recovery_extends_lease", withCrashes(every{faultPartition: 1500}, cutOffAgents), 40, safety},
 	// Copied nodes.
 	{"instance_ignores_boot", withCopies(nil, nil), 10, safety},
 	{"instance_not_recorded", copiesAndFaults, 40, safety},

@@ -110,6 +110,7 @@ const (
 	faultFreeze                         // the disks of some or all servers block writes for a while
 	faultRestart                        // a node restarts in place
 	faultCopy                           // a clone of an agent's machine boots
+	faultCrash                          // a node crashes, and its keeper starts it again
 	faultKinds
 )
 
@@ -118,7 +119,7 @@ const (
 const firstOperation = faultDrain
 
 var faultNames = [faultKinds]string{"break", "pause", "pause_both", "pause_guardian", "kill", "kill_both", "kill_guardian",
-	"reboot", "partition", "one_way", "elect", "set_ttl", "restore", "leave", "drain", "rebalance", "forget", "hang", "servers", "disk", "recover", "install", "freeze", "restart", "copy"}
+	"reboot", "partition", "one_way", "elect", "set_ttl", "restore", "leave", "drain", "rebalance", "forget", "hang", "servers", "disk", "recover", "install", "freeze", "restart", "copy", "crash"}
 
 func (p Plan) String() string {
 	var b strings.Builder

@@ -61,16 +61,9 @@ func (p *process) exec(state []byte) {
 		w.fail("U3", "%s replaces its process while %s runs in it", h.name, actors[0].key)
 	}
 	p.end()
-	next := newProcess(h)
+	next := p.replace()
 	w.tracef("%s process %d becomes process %d", h.name, p.id, next.id)
-	h.proc, p.next, next.listening = next, next, true
-	next.runner, p.runner.p = p.runner, next
-	if h.guard != nil {
-		h.guard.p = next
-	}
-	for _, l := range h.living(command) {
-		l.p = next
-	}
+	p.next = next
 	for _, d := range p.backlog {
 		if d.source == sourceRunner {
 			next.backlog = append(next.backlog, d)
@@ -88,6 +81,20 @@ func (p *process) exec(state []byte) {
 	next.post(0, tagBoot, sourceSignal, next.agent.run)
 	w.after(w.gap(), tagBoot, next.resume)
 	h.changed()
+}
+
+// replace returns a process that inherits the port, the guardian and the commands of p, which has ended.
+func (p *process) replace() *process {
+	h, next := p.h, newProcess(p.h)
+	h.proc, next.listening = next, true
+	next.runner, p.runner.p = p.runner, next
+	if g := h.guard; g != nil && g.p == p {
+		g.p = next
+	}
+	for _, l := range h.living(command) {
+		l.p = next
+	}
+	return next
 }
 
 // gap draws the time that a process needs to start: usually little, and sometimes more than a lease

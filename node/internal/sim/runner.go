@@ -47,7 +47,17 @@ func (r *runner) own() *guardian {
 
 // report delivers an event to the agent.
 func (r *runner) report(d int64, ev agent.Event) {
-	r.p.post(d, tagRunner, sourceRunner, func() { r.p.agent.step(ev) })
+	k := &r.p.h.keeper
+	if k.recovering && !r.p.dead {
+		k.exits = append(k.exits, ev)
+		return
+	}
+	r.p.post(d, tagRunner, sourceRunner, func() {
+		if e, ok := ev.(agent.Ended); ok {
+			k.forgetTask(e.Key, e.Inc)
+		}
+		r.p.agent.step(ev)
+	})
 }
 
 func (r *runner) ended(k sup.Key, inc sup.Incarnation, why sup.ExitReason, initFailed bool) {
@@ -112,6 +122,9 @@ func (r *runner) spawn(s agent.Spawn) {
 		return
 	}
 	r.asked = append(r.asked, s)
+	if k := &r.p.h.keeper; k.find(s.Key, s.Inc) < 0 { // a new guardian gets the spawn again
+		k.recordTask(s.Spawn)
+	}
 	g := r.own()
 	if g == nil {
 		return
@@ -202,6 +215,7 @@ func (r *runner) reach(k sup.Key, inc sup.Incarnation, do func(*life)) {
 
 func (r *runner) stop(s agent.Stop) {
 	w := r.p.h.w
+	r.p.h.keeper.recordStop(s.Key, s.Inc)
 	r.reach(s.Key, s.Inc, func(l *life) {
 		if l.dead || l.stopping {
 			return

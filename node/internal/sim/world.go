@@ -49,6 +49,7 @@ type Stats struct {
 	Wakes                                             int // activations by alarms
 	Rollouts, Turns                                   int // of services
 	Execs                                             int // restarts in place
+	Crashes, Continued                                int // crashes beside a keeper, and those whose session continued
 	CopiesRefused                                     int // processes that were refused as copies
 	ShutdownStops                                     int // stops whose order was checked during a cluster shutdown
 }
@@ -84,6 +85,8 @@ func (s *Stats) add(t Stats) {
 	s.Wakes += t.Wakes
 	s.Messages += t.Messages
 	s.Execs += t.Execs
+	s.Crashes += t.Crashes
+	s.Continued += t.Continued
 	s.CopiesRefused += t.CopiesRefused
 	s.Panics += t.Panics
 	s.ShutdownStops += t.ShutdownStops

@@ -37,6 +37,7 @@ const types = {
   node_restarting: ["busy", nodeEvent("is restarting in place")],
   node_restarted: ["ok", (e) => nodeEvent(`restarted in place with version ${e.reason}`)(e)],
   node_restart_failed: ["error", (e) => [nodeEvent("could not restart in place")(e), suffix(e.reason)]],
+  node_crashed: ["error", (e) => [nodeEvent("crashed and was started again")(e), suffix(e.reason)]],
   node_released: ["warn", nodeEvent("was released")],
   leader_changed: ["busy", (e) => [nodeLink(e.leader), ` became the leader in term ${e.term}`]],
   restart_intensity_exceeded: ["error", (e) => [subject(e),

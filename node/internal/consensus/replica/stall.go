@@ -19,6 +19,8 @@ const (
 	StallInterval = 10 * time.Second
 	// maxDescribed bounds the commands that DescribeEntry lists.
 	maxDescribed = 8
+	// panicPrefix precedes the index in the panic of an entry.
+	panicPrefix = "apply log entry "
 )
 
 // WatchStalls calls report at every interval for which f has been applying the same entry, until
@@ -104,7 +106,14 @@ func (a *applier) logPanic() {
 	}
 	if entry := a.Applying(); entry != nil {
 		logFailedEntry(a.Logger(), "applying a log entry panicked", entry, "error", p)
-		p = fmt.Sprintf("apply log entry %d (%s): %v", entry.Index, DescribeEntry(entry), p) // logging may be disabled
+		p = fmt.Sprintf(panicPrefix+"%d (%s): %v", entry.Index, DescribeEntry(entry), p) // logging may be disabled
 	}
 	panic(p)
+}
+
+// PanickedEntry returns the index of the entry that has caused a crash with the given trace, or 0.
+func PanickedEntry(trace string) (index uint64) {
+	_, rest, _ := strings.Cut(trace, "panic: "+panicPrefix)
+	_, _ = fmt.Sscanf(rest, "%d", &index) // it fails if there is none
+	return index
 }

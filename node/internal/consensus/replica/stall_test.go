@@ -82,3 +82,14 @@ func TestLargeEntryIsDescribedBriefly(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestPanickedEntryIsFoundInATrace(t *testing.T) {
+	for trace, want := range map[string]uint64{
+		"panic: oops [recovered]\n\tpanic: " + panicPrefix + "42 (Tick): oops\n\ngoroutine 1": 42,
+		"panic: oops\n\ngoroutine 1": 0,
+	} {
+		if got := PanickedEntry(trace); got != want {
+			t.Errorf("PanickedEntry(%q) = %d, want %d", trace, got, want)
+		}
+	}
+}

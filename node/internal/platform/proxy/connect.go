@@ -75,6 +75,8 @@ func (s *server) tryReplicas(
 		case <-time.After(pause):
 		case <-ctx.Done():
 			return failure
+		case <-s.node.attached.Done(): // a retired proxy gets no more tables or dials, so the client must ask the next one
+			return failure
 		}
 	}
 }

@@ -49,3 +49,6 @@ func (s *SavedGroup) Restore(h *inplace.Handover, log hclog.Logger) *Group {
 	}
 	return &Group{dir: s.Dir, limits: s.Limits, fd: h.TakeFD(s.FD), log: log}
 }
+
+// NumberAfter makes the names of new cgroups end in numbers above last.
+func (g *Tree) NumberAfter(last uint64) { g.last.Store(last) }

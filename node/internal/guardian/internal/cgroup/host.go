@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/prometheus/procfs"
+	"github.com/supnode/supnode/internal/host/inplace"
 	"golang.org/x/sys/unix"
 )
 
@@ -85,7 +86,7 @@ func ownCgroup() (string, error) {
 		return "", fmt.Errorf("%w%s", err, advice)
 	}
 	for _, pid := range procs {
-		if pid != strconv.Itoa(os.Getpid()) {
+		if pid != strconv.Itoa(os.Getpid()) && pid != strconv.Itoa(inplace.MainPID()) {
 			return "", fmt.Errorf("cgroup %s is shared with process %s%s", base, pid, advice)
 		}
 	}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/supnode/supnode/internal/api/phrase"
+	"github.com/supnode/supnode/internal/host/inplace"
 	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
 )
@@ -96,7 +97,8 @@ func (g *Tree) open(where, nodeID string) (err error) {
 	}
 	if where == "" || where == auto {
 		leaf := filepath.Join(base, ownLeaf)
-		err = cmp.Or(os.MkdirAll(leaf, 0o755), write(leaf, "cgroup.procs", strconv.Itoa(os.Getpid())))
+		err = cmp.Or(os.MkdirAll(leaf, 0o755), write(leaf, "cgroup.procs", strconv.Itoa(os.Getpid())),
+			write(leaf, "cgroup.procs", strconv.Itoa(inplace.MainPID())))
 		if err != nil {
 			return err
 		}

@@ -36,10 +36,19 @@ func (w *reaper) cause() *sup.Crash {
 	file := os.NewFile(wire.FDCrash, "crash")
 	x := crash.Read(file)
 	if x == nil && w.oomHistory.increased(oomKills()) && ends(wire.FDMain, endsWithin) {
-		x = &sup.Crash{Why: "killed by the OOM killer: no memory left", Memory: true}
-		w.attributeOOM(x)
+		x = w.recentOOMKill()
 		_ = crash.Note(file, x) // for the next supnode, in case the guardian dies too
 	}
+	return x
+}
+
+// recentOOMKill returns the crash that an OOM kill since the last pings would be, or nil if there was none.
+func (w *reaper) recentOOMKill() *sup.Crash {
+	if !w.oomHistory.increased(oomKills()) {
+		return nil
+	}
+	x := &sup.Crash{Why: "killed by the OOM killer: no memory left", Memory: true}
+	w.attributeOOM(x)
 	return x
 }
 

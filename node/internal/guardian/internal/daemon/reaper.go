@@ -283,11 +283,33 @@ func (w *reaper) handleOrder(o wire.Order, fds []int) {
 	for _, id := range o.Acks {
 		w.forget(id)
 	}
+	if o.Roll != 0 {
+		w.callRoll(o.Roll)
+	}
 	if o.Ping {
 		w.reap() // reapExited does not see the CLONE_PARENT siblings of running commands
 		w.reportStuck()
 		w.oomHistory.record(oomKills())
 		w.report(wire.Report{Pong: true})
+	}
+}
+
+// callRoll tells a new runner what its predecessor has left.
+func (w *reaper) callRoll(roll int64) {
+	w.freezer.thaw()
+	for _, c := range w.commands {
+		held := &wire.Held{Roll: roll, ID: c.id, PID: c.pid, Mark: c.mark, Adopted: c.adopted}
+		if c.of != nil {
+			held.Of, held.Guest = c.of.id, c.of.probe != c
+			w.signal(c.id, unix.SIGKILL)
+		}
+		w.report(wire.Report{Held: held})
+	}
+	w.report(wire.Report{Held: &wire.Held{Roll: roll, Fired: w.fired, OOM: w.recentOOMKill()}})
+	for _, c := range w.commands {
+		if c.state == gone {
+			w.reportExit(c)
+		}
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/supnode/supnode/internal/host/inplace"
 	"github.com/supnode/supnode/node/internal/guardian/internal/proc"
 )
 
@@ -52,8 +53,8 @@ func Write(dataDir, nodeID string) (*Record, error) {
 	if err != nil {
 		return nil, err
 	}
-	self, _ := proc.ReadStat(os.Getpid())
-	n := &Record{DataDir: dir, NodeID: nodeID, PID: os.Getpid(), Start: self.Start}
+	self, _ := proc.ReadStat(inplace.MainPID())
+	n := &Record{DataDir: dir, NodeID: nodeID, PID: inplace.MainPID(), Start: self.Start}
 	text, err := json.Marshal(n)
 	if err != nil {
 		return nil, err

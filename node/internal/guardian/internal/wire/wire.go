@@ -38,6 +38,24 @@ type Order struct {
 	Thaw        bool  `cbor:"681,keyasint,omitempty" since:"6"`
 	// EndWait is the ID of a command whose stop must not wait for survivors any longer.
 	EndWait uint64 `cbor:"1220,keyasint,omitempty" since:"10,optional"`
+	// Roll comes from a runner whose predecessor has crashed. The guardian kills the probes and guests, and
+	// answers with a Held for everything that it has and a last one without an ID. They all repeat this number.
+	Roll int64 `cbor:"1300,keyasint,omitempty" since:"12"`
+}
+
+// Held describes a command, probe or guest whose exit has not been acknowledged.
+type Held struct {
+	Roll    int64        `cbor:"1,keyasint"`
+	ID      uint64       `cbor:"2,keyasint,omitempty"`
+	Of      uint64       `cbor:"3,keyasint,omitempty"`
+	Guest   bool         `cbor:"4,keyasint,omitempty"`
+	PID     int          `cbor:"5,keyasint,omitempty"`
+	Mark    mark.Command `cbor:"6,keyasint,omitempty"`
+	Adopted bool         `cbor:"7,keyasint,omitempty"` // PID comes from MAINPID
+
+	// Only the last one has these.
+	Fired bool       `cbor:"8,keyasint,omitempty"` // the timer has fired, even if it was set again
+	OOM   *sup.Crash `cbor:"9,keyasint,omitempty"` // set after a recent OOM kill
 }
 
 // Audit lists the commands that a runner has taken over in a restart in place. If the guardian has
@@ -107,6 +125,7 @@ type Report struct {
 	Notified *Notification `cbor:"7,keyasint,omitempty"`
 	Stuck    *Stuck        `cbor:"8,keyasint,omitempty"`
 	Version  int           `cbor:"9,keyasint,omitempty"` // the guardian's format.Version, sent with Ready
+	Held     *Held         `cbor:"1300,keyasint,omitempty" since:"12"`
 }
 
 // Stuck reports once that a killed process has not exited.

@@ -89,26 +89,36 @@ type savedNotify struct {
 
 // save returns the state of a task for a handover. It requires a frozen runner and its lock.
 func (t *task) save(h *inplace.Handover) (savedTask, error) {
-	s := savedTask{
+	if t.phase == phasePreparing {
+		return t.saveOrders(), nil
+	}
+	if t.phase != phaseRunning {
+		return savedTask{}, errors.New("it is still being started or cleaned up")
+	}
+	s, err := t.saveProcess(h)
+	s.Running.Tail, s.Running.Signals = t.output.tail.save(), t.process.signals
+	return s, err
+}
+
+func (t *task) saveOrders() savedTask {
+	return savedTask{
 		Spawn: t.spawn.Spawn, Refusal: t.refusal, Kill: t.kill.requested, Assigned: t.assignedPort,
 		Stop: t.stop.requested, StopIn: t.stop.timeout, StopBy: t.stop.deadline, DrainBy: t.drain.connsBy,
 	}
-	if t.phase == phasePreparing {
-		return s, nil
-	}
-	if t.phase != phaseRunning {
-		return s, errors.New("it is still being started or cleaned up")
-	}
-	program := t.program
+}
+
+// saveProcess returns the state of a prepared task. It requires the event loop and the runner's lock.
+func (t *task) saveProcess(h *inplace.Handover) (savedTask, error) {
+	s, program := t.saveOrders(), t.program
 	program.Files = nil // the files are on disk already
 	encoded, err := json.Marshal(program)
 	n := t.notify
 	p := &savedProcess{
-		Number: t.number, Program: encoded, Files: t.filesDir, Cgroup: t.cgroup.Save(h), Tail: t.output.tail.save(),
+		Number: t.number, Program: encoded, Files: t.filesDir, Cgroup: t.cgroup.Save(h),
 		Path: t.start.request.Path, Dir: t.start.request.Dir, Credentials: t.credentials.save(),
 		SlowAt: t.start.deadline, TooSlow: t.start.timedOut, IsReady: t.start.conditionMet, Waited: t.start.waited.Load(),
 		PID: t.process.pid, Mark: t.process.mark, Ran: t.process.runTime(),
-		Signals: t.process.signals, Escaped: t.process.escaped, Suspended: t.process.suspended,
+		Escaped: t.process.escaped, Suspended: t.process.suspended,
 		Asked: t.stop.begun, Signalled: t.stop.signalled,
 		Hung: t.kill.failure, Forced: t.kill.detail,
 		Killed: t.exit.priorOOMKills,
@@ -131,11 +141,9 @@ func (t *task) save(h *inplace.Handover) (savedTask, error) {
 
 // saveDescriptors keeps the pipes and sockets of a task open for the next binary.
 func (t *task) saveDescriptors(p *savedProcess, h *inplace.Handover) {
-	if !t.output.eof {
-		p.Output = h.Keep(t.output.read)
-	}
-	if o := t.output.stderr; o != nil && !o.eof {
-		p.Stderr = h.Keep(o.read)
+	p.Output = h.KeepIfOpen(t.output.read) // a pipe is closed once the command has closed its end
+	if o := t.output.stderr; o != nil {
+		p.Stderr = h.KeepIfOpen(o.read)
 	}
 	if t.childSocket != nil {
 		p.ChildSocket = h.Keep(t.childSocket)
