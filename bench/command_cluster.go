@@ -42,7 +42,7 @@ func (b *bench) withCommands(failover string, steps ...func(*commandCluster, con
 			allowed = append(allowed, path)
 		}
 		c, err := cluster.New(cluster.Config{Binary: v.supnode, Dir: dir, Nodes: 3, Timing: b.lease, FastFailover: failover,
-			Allow: allowed, Uploads: v == b.current})
+			Allow: allowed, Uploads: v == b.current, Keeper: v == b.current})
 		if err != nil {
 			return err
 		}

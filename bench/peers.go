@@ -220,8 +220,9 @@ func (v *version) measureIdle(ctx context.Context, servers []int, rows peerMetri
 	var kib float64
 	for i, pid := range servers {
 		cpu[i], written[i] = cpu[i]-cpu0[i], written[i]-written0[i]
-		kib += field(pid, "smaps_rollup", "Pss:")
-		helpers, failed := proc.Descendants(pid)
+		main := mainProcess(pid)
+		kib += field(main, "smaps_rollup", "Pss:")
+		helpers, failed := proc.Descendants(main)
 		err = errors.Join(err, failed)
 		for _, p := range helpers {
 			if !p.Gone() && !isCommand(p) {
@@ -236,6 +237,15 @@ func (v *version) measureIdle(ctx context.Context, servers []int, rows peerMetri
 	v.add(rows.idleCPU, 100*slices.Max(cpu)/peerWindow.Seconds())
 	v.add(rows.idleWrites, slices.Max(written)/(1<<20)*float64(24*time.Hour/peerWindow))
 	return nil
+}
+
+// mainProcess returns the keeper of a server, or else the server.
+func mainProcess(server int) int {
+	p, _ := proc.Get(server) // the caller reports one that has exited
+	if parent, ok := proc.Get(p.PPID); ok && parent.Comm == "node-keeper" {
+		return parent.PID
+	}
+	return server
 }
 
 // procField returns the number after name in a file of /proc/PID.

@@ -70,6 +70,12 @@ func TestRestartsInPlace(t *testing.T) {
 	runFaults(t, "off", true, "reexec-all", "reexec-kill-leader", "reexec-pause-follower", "reexec-isolate-leader")
 }
 
+func TestCrashesBesideAKeeper(t *testing.T) {
+	machine.SkipUnlessTiming(t)
+	runFaults(t, "loopback", true, "crash-node-follower", "crash-node-leader", "crash-node-recovering-any", "crash-node-reexec-any",
+		"crash-node-isolated-follower", "crash-node-isolated-leader")
+}
+
 // After servers are replaced, added and removed, the cluster still survives the loss of its leader.
 func TestMembershipChanges(t *testing.T) {
 	machine.SkipUnlessTiming(t)

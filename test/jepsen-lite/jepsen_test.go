@@ -136,6 +136,7 @@ func runFaults(t *testing.T, failover string, proxied bool, names ...string) {
 			t.Fatal(err)
 		}
 	}
+	o.Keeper = faults[0].Keeper
 	if faults[0].Released {
 		o.Released = programs.Released
 	}

@@ -32,6 +32,9 @@ func eventually(t *testing.T, script string, args ...string) {
 	})
 }
 
+// nodePID defines a shell function that prints the PID of a unit's node. Its main process is the keeper.
+const nodePID = `node_pid() { pgrep -x -P $(systemctl show -P MainPID $1) supnode; }; `
+
 // longLease has the keys of the block cluster that suit an emulated machine.
 const longLease = "lease_ttl: 60s, heartbeat_interval: 5s"
 
@@ -74,7 +77,7 @@ func TestPackagedUnit(t *testing.T) {
 		eventually(t, `[ $(wc -l < /tmp/nest) -ge 2 ] && supnode stop nest`)
 	})
 	t.Run("log lines have priorities", func(t *testing.T) {
-		lines := sh(t, `journalctl --output cat --priority warning..warning _PID=$(systemctl show -P MainPID n1)`)
+		lines := sh(t, nodePID+`journalctl --output cat --priority warning..warning _PID=$(node_pid n1)`)
 		if !strings.Contains(lines, "[WARN]") || strings.Contains(lines, "[INFO]") || strings.Contains(lines, "<4>") {
 			t.Errorf("the journal's warnings are:\n%s", lines)
 		}

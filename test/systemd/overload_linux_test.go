@@ -57,14 +57,14 @@ func TestGreedyCommandHarmsOnlyItself(t *testing.T) {
 			}
 			neighbors := newNeighbors(t)
 			sh(t, `supnode run web --node n2 -- /bin/sh -c "$1" web; supnode run db --node n2 --on-disconnect keep -- /bin/sh -c "$1" db`, neighborScript)
-			node := sh(t, `systemctl show -P MainPID n2`)
+			node := sh(t, nodePID+`node_pid n2`)
 			size := neighbors.prepare(o)
 			sh(t, fmt.Sprintf(`supnode run greedy --node n2 --restart permanent --backoff-initial 10m %s load %s %d`, flags, o.load, size))
 			neighbors.watch(o)
 			if started := neighbors.report(); started != 2 {
 				t.Errorf("the two neighbors have started %d times", started)
 			}
-			if now := sh(t, `systemctl show -P MainPID n2`); now != node {
+			if now := sh(t, nodePID+`node_pid n2`); now != node {
 				t.Error("the node has exited")
 			}
 			if lapses, _ := try(`journalctl _PID=$1 | grep 'lease lapsed'`, node); lapses != "" {
@@ -154,7 +154,7 @@ func expectNoKill(t *testing.T, kills string) {
 	if oomKills(t) != kills {
 		t.Errorf("the kernel has killed a process:\n%s", sh(t, `supnode ps; dmesg | tail -n 40`))
 	}
-	if killed, _ := try(`journalctl _PID=$(systemctl show -P MainPID n1) | grep 'killing the largest'`); killed != "" {
+	if killed, _ := try(nodePID + `journalctl _PID=$(node_pid n1) | grep 'killing the largest'`); killed != "" {
 		t.Error(killed)
 	}
 }

@@ -85,7 +85,7 @@ func TestLeakOfRealRuntimeEndsSoon(t *testing.T) {
 			logPressure(t)
 			slowFor, longest := visitUntilLeakEnds(t)
 			t.Logf("the leak ended %.0f s after the first slow answer, and the longest visit took %.1f s", slowFor.Seconds(), longest.Seconds())
-			t.Log(sh(t, `journalctl -o cat _PID=$(systemctl show -P MainPID n1) | grep -e thrash -e killing -e memory | cut -c -200`))
+			t.Log(sh(t, nodePID+`journalctl -o cat _PID=$(node_pid n1) | grep -e thrash -e killing -e memory | cut -c -200`))
 			if slowFor > leakEndsWithin {
 				t.Errorf("the neighbors were slow for %v, want at most %v", slowFor, leakEndsWithin)
 			}

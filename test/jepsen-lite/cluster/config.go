@@ -23,6 +23,7 @@ type Config struct {
 	FastFailover    string        // loopback | refused | off
 	Proxied         bool          // the nodes reach each other through link proxies only
 	Disks           bool          // each data directory is on a disk that can stall; see CheckDisks
+	Keeper          bool          // nodes that start from now on run under a keeper, as in the packaged unit
 	Allow           []string      // programs that children may run
 	Uploads         bool          // children may run from bundles
 	Volumes         bool          // children may have named volumes

@@ -45,6 +45,10 @@ type process struct {
 	ordered bool          // its exit was requested
 	paused  bool          // at any time
 	state   *os.ProcessState
+
+	hasKeeper bool      // pid is that of the keeper
+	crashes   int       // in a row, as the keeper counts them
+	crashedAt time.Time // the last one
 }
 
 func (p *process) running() bool {
@@ -77,12 +81,15 @@ func (n *Node) Start() error {
 	args := slices.Concat(n.Wrapper, []string{n.Program(), "start", "--config", n.File})
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env = slices.Concat(os.Environ(), n.Env, []string{"TMPDIR=" + n.Temp})
+	if n.cluster.Keeper {
+		cmd.Env = append(cmd.Env, "SUPNODE_RESTART_ON_CRASH=1")
+	}
 	cmd.Dir, cmd.Stdout, cmd.Stderr = n.cluster.Dir, log, log
 	fmt.Fprintf(log, "---- started at %d\n", history.Now())
 	if err := n.cluster.launcher.start(cmd); err != nil {
 		return err
 	}
-	p := &process{cmd: cmd, pid: cmd.Process.Pid, done: make(chan struct{})}
+	p := &process{cmd: cmd, pid: cmd.Process.Pid, done: make(chan struct{}), hasKeeper: n.cluster.Keeper}
 	n.process = p
 	n.cluster.note(n.Name, history.Started, fmt.Sprintf("pid %d", p.pid))
 	n.cluster.waiters.Go(func() { n.reap(p) })
@@ -131,8 +138,18 @@ func (e *ExitError) Error() string {
 	return fmt.Sprintf("%s exited by itself (%s). Its log ends with:\n%s", e.Node, e.State, e.Log)
 }
 
-// PID returns the node's PID. ok is false if it is not running.
+// PID returns the node's PID, or that of its keeper between two processes. ok is false if it is not running.
 func (n *Node) PID() (pid int, ok bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.process == nil || !n.process.running() {
+		return 0, false
+	}
+	return n.process.nodePID(), true
+}
+
+// MainPID is like PID, but returns the keeper if there is one.
+func (n *Node) MainPID() (pid int, ok bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.process == nil || !n.process.running() {
@@ -142,9 +159,9 @@ func (n *Node) PID() (pid int, ok bool) {
 }
 
 // Running reports whether the node's process runs, paused or not.
-func (n *Node) Running() bool { _, ok := n.PID(); return ok }
+func (n *Node) Running() bool { _, ok := n.MainPID(); return ok }
 
-// Kill sends SIGKILL to supnode alone and waits for it to exit.
+// Kill sends SIGKILL to supnode alone, or to its keeper, and waits for it to exit.
 func (n *Node) Kill() error {
 	p, err := n.signal(syscall.SIGKILL, history.Killed, true)
 	if err != nil {
@@ -160,7 +177,7 @@ func (n *Node) Pause() error {
 	if err != nil {
 		return err
 	}
-	return awaitStopped(p.pid)
+	return awaitStopped(p.nodePID())
 }
 
 // Resume sends SIGCONT to supnode.
@@ -248,7 +265,13 @@ func (n *Node) signal(s syscall.Signal, what string, ends bool) (*process, error
 	p.ordered = p.ordered || ends
 	p.paused = p.paused || s == syscall.SIGSTOP
 	n.cluster.note(n.Name, what, fmt.Sprintf("pid %d", p.pid))
-	if err := p.cmd.Process.Signal(s); err != nil {
+	var err error
+	if p.hasKeeper && !ends {
+		err = syscall.Kill(p.nodePID(), s)
+	} else {
+		err = p.cmd.Process.Signal(s)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("%s of %s (pid %d): %w", what, n.Name, p.pid, err)
 	}
 	return p, nil
@@ -260,7 +283,7 @@ func (n *Node) Guardian() (int, error) {
 	if !ok {
 		return 0, fmt.Errorf("guardian of %s: %w", n.Name, ErrNotRunning)
 	}
-	kids, err := proc.Children(pid)
+	kids, err := n.helpers()
 	if err != nil {
 		return 0, err
 	}
@@ -276,11 +299,10 @@ const proxyName = "supnode-proxy"
 
 // Proxies returns the pids of the node's proxies, including retired ones.
 func (n *Node) Proxies() (pids []int, err error) {
-	pid, ok := n.PID()
-	if !ok {
+	if !n.Running() {
 		return nil, fmt.Errorf("proxies of %s: %w", n.Name, ErrNotRunning)
 	}
-	kids, err := proc.Children(pid)
+	kids, err := n.helpers()
 	for _, k := range kids {
 		if k.Comm == proxyName && !k.Gone() {
 			pids = append(pids, k.PID)
@@ -342,7 +364,7 @@ func (n *Node) PauseGuardian() (resume func() error, err error) {
 
 // Commands lists the processes below the node's supnode that are neither it nor its guardian.
 func (n *Node) Commands() ([]proc.Process, error) {
-	pid, ok := n.PID()
+	pid, ok := n.MainPID()
 	if !ok {
 		return nil, fmt.Errorf("commands of %s: %w", n.Name, ErrNotRunning)
 	}

@@ -6,6 +6,7 @@ import "slices"
 const (
 	Started         = "start"          // supnode was started
 	Killed          = "kill"           // kill supnode
+	Crashed         = "crash"          // kill supnode but not its keeper, which starts it again
 	Paused          = "stop"           // pause supnode
 	Resumed         = "cont"           // SIGCONT of supnode
 	Termed          = "term"           // SIGTERM of supnode
@@ -90,7 +91,7 @@ func Away(actions []Action, node string) []Interval {
 func Hurt(actions []Action, node string) []Interval {
 	out := spans(actions, node, []string{Killed, Paused, Termed, GuardianPaused, Cut, Exited}, []string{Started, Resumed, GuardianResumed, Joined})
 	for _, a := range actions {
-		if a.Node == node && a.What == GuardianKilled {
+		if a.Node == node && (a.What == GuardianKilled || a.What == Crashed) {
 			out = append(out, Interval{From: a.At, To: a.At.Add(Boot)})
 		}
 	}

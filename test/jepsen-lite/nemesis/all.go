@@ -31,7 +31,7 @@ func All() []Fault {
 		partition("deafen", deafened, other, (*isolation).deafen), partition("deafen", deafened, the, (*isolation).deafen),
 		isolateAndKill(),
 		replace(), grow(), shrink(), upgrade(), recovery(),
-	}, slices.Concat(networkFaults(), diskFaults(the, other), reexecFaults(the, other))...)
+	}, slices.Concat(networkFaults(), diskFaults(the, other), reexecFaults(the, other), crashFaults(the, other, some))...)
 }
 
 // Named returns the fault with the given name.

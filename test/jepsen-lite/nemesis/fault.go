@@ -40,6 +40,7 @@ type Fault struct {
 	Takeover bool          // a quorum is left: what ran on the victims runs elsewhere before the repair
 	Unfenced bool          // neither supnode nor its guardian is left to kill, so only the main processes of commands die
 	Calm     bool          // harmless: every child must keep running
+	Keeper   bool          // the nodes must have keepers, so the commands of a victim may survive it
 	Released bool          // the cluster must start from the last release
 	Servers  int           // how many servers it begins with; 0 = any number
 	Work     time.Duration // approximate extra duration

@@ -58,6 +58,9 @@ func (s *Stage) play(ctx context.Context, f nemesis.Fault, r *history.Round) err
 			return fmt.Errorf("before the fault: %w", err)
 		}
 	}
+	if err := s.prepareKeepers(before, f); err != nil {
+		return fmt.Errorf("before the fault: %w", err)
+	}
 	if f.Unfenced {
 		s.removeLaunchers(before)
 	}
@@ -101,6 +104,15 @@ func (s *Stage) play(ctx context.Context, f nemesis.Fault, r *history.Round) err
 	return errors.Join(s.checkBundles(ctx), s.checkSecrets())
 }
 
+// prepareKeepers gives the nodes keepers only for a fault that needs them, and lets those forget earlier crashes.
+func (s *Stage) prepareKeepers(ctx context.Context, f nemesis.Fault) error {
+	err := s.Cluster.UseKeepers(ctx, f.Keeper)
+	for _, name := range s.Cluster.Names() {
+		err = errors.Join(err, s.Cluster.Node(name).AwaitCrashBudget(ctx, nemesis.MostCrashes))
+	}
+	return err
+}
+
 // hit inflicts the fault, waits for the others to take over, and heals. It returns the incarnations that the fault ended.
 func (s *Stage) hit(ctx context.Context, f nemesis.Fault, r *history.Round) (above map[history.Key]uint64, err error) {
 	running, _, err := s.running()
@@ -126,6 +138,9 @@ func (s *Stage) hit(ctx context.Context, f nemesis.Fault, r *history.Round) (abo
 		}
 	}
 	slices.SortFunc(r.Affected, func(a, b history.Key) int { return cmpKeys(a, b) })
+	if f.Keeper && !f.Takeover {
+		clear(above)
+	}
 	if err == nil && f.Takeover {
 		s.takeover(ctx, r, above)
 	}

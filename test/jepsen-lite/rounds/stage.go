@@ -33,6 +33,7 @@ type Options struct {
 	FastFailover  string
 	Proxied       bool
 	Disks         bool          // see cluster.Config
+	Keeper        bool          // the nodes begin with keepers, which saves a restart before the first crash
 	Quiet         time.Duration // length of the stability check; 0 = Timing.Quiet
 	Churn         time.Duration // the pause between the client's starts and terminations; 0 = 150 ms
 	LogLevel      string
@@ -122,7 +123,7 @@ func newStage(ctx context.Context, o Options) (s *Stage, err error) {
 	}
 	nodes := cmp.Or(o.Nodes, 3)
 	s.Cluster, err = cluster.New(cluster.Config{Binary: o.Binary, Dir: o.Dir, Nodes: nodes, Spare: maxNodes - nodes, Timing: o.Timing, FastFailover: o.FastFailover,
-		Proxied: o.Proxied, Disks: o.Disks, Allow: []string{o.Child}, Uploads: true, Secrets: true,
+		Proxied: o.Proxied, Keeper: o.Keeper, Disks: o.Disks, Allow: []string{o.Child}, Uploads: true, Secrets: true,
 		Volumes: true, LogLevel: o.LogLevel, Log: o.Log, OnExit: o.OnExit})
 	if err != nil {
 		return nil, errors.Join(err, s.Register.Close())
