@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"bytes"
 	"net/http"
 	"strconv"
 	"strings"
@@ -42,8 +43,36 @@ func newMetrics(server *httpserver.Server) *metrics {
 
 // handler serves these metrics with those of the node.
 func (m *metrics) handler(of prometheus.Gatherer) http.Handler {
-	return promhttp.HandlerFor(prometheus.Gatherers{m.registry, of}, promhttp.HandlerOpts{})
+	compute := promhttp.HandlerFor(prometheus.Gatherers{m.registry, of}, promhttp.HandlerOpts{})
+	// Like lists, scrapes take turns, because a flood of them would delay Raft and the renewals.
+	turn := make(chan struct{}, 1)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		select {
+		case turn <- struct{}{}:
+		case <-r.Context().Done():
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		scrape := &bufferedResponse{ResponseWriter: w, status: http.StatusOK} // a slow reader must not hold the turn
+		func() {
+			defer func() { <-turn }()
+			compute.ServeHTTP(scrape, r)
+		}()
+		w.WriteHeader(scrape.status)
+		_, _ = scrape.body.WriteTo(w) // it fails only if the client has disconnected
+	})
 }
+
+// bufferedResponse holds back the status and the body of a response.
+type bufferedResponse struct {
+	http.ResponseWriter
+	status int
+	body   bytes.Buffer
+}
+
+func (b *bufferedResponse) WriteHeader(status int) { b.status = status }
+
+func (b *bufferedResponse) Write(p []byte) (int, error) { return b.body.Write(p) }
 
 // answered counts a request; route is the mux's pattern.
 func (m *metrics) answered(route string, a *answer, took time.Duration) {
