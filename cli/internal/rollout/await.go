@@ -120,9 +120,10 @@ func (w startWatch) overdue(s supervisor.Info) error {
 		return nil
 	}
 	child := start.Supervisor.Sub(start.Child)
-	return fmt.Errorf("%s has not started after %s: still %s; see `supnode logs %[1]s`. The start continues for at most %[4]s. "+
+	err := fmt.Errorf("%s has not started after %s: still %s; see `supnode logs %[1]s`. The start continues for at most %[4]s. "+
 		"If it needs that time, follow it with `supnode wait %s`, and set init_timeout for later deploys. Otherwise apply a correction, or %s",
 		child, start.Elapsed, start.Reason, start.Left, s.Name, health.EndStart(s, child))
+	return session.WithStatus(err, session.ExitPending)
 }
 
 // A follower polls a supervisor during a request, and prints each change of its progress.

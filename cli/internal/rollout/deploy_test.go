@@ -22,14 +22,14 @@ func restarts(ids ...supervisor.ChildID) (changes []supervisor.Change) {
 	return changes
 }
 
-func TestOverdueStartFailsOnlyItsOwnRequest(t *testing.T) {
+func TestOverdueStartLeavesTheOutcomeOpen(t *testing.T) {
 	for name, c := range map[string]struct {
 		ahead  bool
 		plan   []supervisor.Change
 		status int
 		endsAt time.Duration
 	}{
-		"its own start":                      {false, restarts("web"), 1, 3 * time.Minute},
+		"its own start":                      {false, restarts("web"), 3, 3 * time.Minute},
 		"a retry":                            {true, nil, 3, 2 * time.Minute},
 		"a change of another child":          {true, restarts("we", "worker"), 3, 2 * time.Minute},
 		"a correction that is still blocked": {true, restarts("web"), 3, 3 * time.Minute},
