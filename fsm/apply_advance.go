@@ -44,7 +44,7 @@ func (tx *txn) advance(sv *supervisor) {
 			tx.startDone(sv)
 			tx.runQueue(sv)
 		}
-		if rec.applying() && !tx.onHold && tx.stepApply(sv) && !sv.record.awaitsChildren() {
+		if rec.applying() && !tx.onHold && tx.stepApply(sv) && !sv.record.awaitsChildren() && !tx.undoUnpaired(sv) {
 			tx.finishApply(sv)
 			tx.runQueue(sv)
 		}

@@ -93,7 +93,7 @@ func (sv *supervisor) checkReplicaIndex() error {
 	want.noteOp(sv.record.Op)
 	for c := range sv.children.All() {
 		want.updatePacing(c, 1)
-		if set := c.Spec.ReplicaOf; set != "" {
+		if set := c.indexedSet(); set != "" {
 			if _, ok := want.members[set][c.Key.Child]; !ok {
 				return fmt.Errorf("C20: child %s is missing from the index of its set", c.Key)
 			}

@@ -6,6 +6,9 @@ import "fmt"
 func (s *State) checkRollout(sv *supervisor) error {
 	rec, nested := sv.record, 0
 	for c := range sv.children.All() {
+		if c.Parked != notParked && (!sv.inRollingUpdate() || c.Phase != Unplaced || c.awaitsStart() || c.Step != nil) {
+			return fmt.Errorf("C20: child %s is parked, but is in use or outside an apply", c.Key)
+		}
 		// Only a running rollout has steps, and only one that may still begin turns has queued or active
 		// steps.
 		switch {

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -69,7 +70,7 @@ func (g *scenario) interruptApply() *Command {
 // startChildKeepsManifestValid checks that start_child adds no child that a manifest could not have (S31).
 // Not judged: entries with several commands, earlier formats, and supervisors with an operation.
 func startChildKeepsManifestValid(g *scenario, e Entry) func() {
-	if len(e.Commands) != 1 || e.Commands[0].StartChild == nil || g.s.version < fullyJudgedVersion {
+	if len(e.Commands) != 1 || e.Commands[0].StartChild == nil || !g.s.has(feature.SafeDeploys) {
 		return func() {}
 	}
 	name := e.Commands[0].StartChild.Supervisor

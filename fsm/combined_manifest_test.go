@@ -141,6 +141,12 @@ func (g *scenario) prepared(m sup.Spec) sup.Spec {
 	if g.covered != nil {
 		g.covered.add(reflect.ValueOf(m))
 	}
+	m = m.Clone()
+	for _, c := range m.Workers("", sup.DeclaredWorkers) {
+		if c.PerNode { // the leader ties no per-node set to one node, but an edit may have added per_node since
+			c.Imply(func(i *sup.Implied) { i.Node = "" })
+		}
+	}
 	m, errs := m.Prepared()
 	if len(errs) > 0 {
 		g.Fatalf("generated an invalid manifest: %v", errs)
@@ -164,7 +170,7 @@ func (g *scenario) startApp() *Command {
 }
 
 func (g *scenario) applyApp() *Command {
-	return g.request(Command{ApplyManifest: &ApplyManifest{Spec: g.nextManifest(), Home: "n2"}})
+	return g.request(Command{ApplyManifest: &ApplyManifest{Spec: g.nextManifest(), Home: "n2", Listening: g.listening()}})
 }
 
 // addChild generates a start_child for a random supervisor.

@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -31,6 +32,14 @@ func setPublish(g *scenario, c *sup.ChildSpec) {
 		Listen: oneOf[sup.ListenAddr](g, "127.0.0.1:80", "0.0.0.0:80", "127.0.0.1:81"), Port: 8000,
 		Nodes: oneOf(g, nil, scenarioNodes[:1]), ProxyProtocol: g.oneIn(2),
 	}}
+}
+
+// listening returns the published ports that the leader has found to work.
+func (g *scenario) listening() []int {
+	if !g.s.has(feature.SafeDeploys) {
+		return nil
+	}
+	return subset(g, []int{80, 81})
 }
 
 // checkServices checks that a port number belongs to one tree, and that the table has every running

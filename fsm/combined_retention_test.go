@@ -88,6 +88,8 @@ func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
 		// restores the shelved ones.
 		maps.DeleteFunc(protected, func(k sup.Key, _ bool) bool { return t.shelved.Get(k) == nil })
 	}
+	// A failed first start leaves nothing new behind (S31).
+	maps.DeleteFunc(protected, func(k sup.Key, _ bool) bool { return g.provisional[k] && g.s.has(feature.LastingState) })
 	for _, set := range g.scaledSets(e) { // a scale deletes those of the replicas that it omits (saved-state.md)
 		maps.DeleteFunc(protected, func(k sup.Key, _ bool) bool { return belongsToSet(k, set) })
 	}

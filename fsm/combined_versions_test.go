@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/supnode/supnode/internal/format"
+	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -89,6 +90,10 @@ func exportApplies(g *scenario, rec *Supervisor) {
 				g.Fatalf("the export omits %s\n%s", c.ID, compact(m))
 			}
 		}
+		return
+	}
+	// Before version 12, start_child accepts the alias of a sibling (S31).
+	if len(wrong) > 0 && strings.Contains(wrong[0].Location, "aliases") && g.edited && !feature.SafeDeploys.In(g.firstVersion) {
 		return
 	}
 	if wrong != nil {
@@ -221,6 +226,8 @@ func mixedMatchesSpecs(g *scenario) {
 		declared := findSpec(last, c.Key)
 		return declared != nil && declared.ReplicaOf != c.Spec.ReplicaOf
 	})
+	// Before version 12, a start that was corrected does not count (live-change.md, Failure and cancellation).
+	certain = certain && feature.SafeDeploys.In(g.firstVersion)
 	if info.MixedVersions && !differs && !regrouped || !info.MixedVersions && certain {
 		g.Fatalf("mixed versions: %t, but a rollback would make the changes %s", info.MixedVersions, compact(changes))
 	}

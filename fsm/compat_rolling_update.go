@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/supnode/supnode/internal/format/feature"
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 // Before feature.Rollouts, a rolling update has no steps or turns and follows a cursor instead. Logs and
@@ -76,4 +77,19 @@ func (tx *txn) beginReplacement(sv *supervisor, c *Child) {
 		}
 	}
 	tx.replaceInTurn(sv, c)
+}
+
+// pairByPosition is pairChildren before feature.SafeDeploys: the nth removed child gets the nth new one as its heir.
+func (sv *supervisor) pairByPosition(parts map[sup.ChildID]Part) pairing {
+	heirs := slices.DeleteFunc(addedChildren(sv.record.Op.Changes), func(id sup.ChildID) bool {
+		return sv.children.Get(id) != nil || !canBeHeir(sv.nextSpec(id))
+	})
+	p := pairing{heirs: map[sup.ChildID]sup.ChildID{}}
+	for c := range sv.children.All() {
+		takesTurn := parts[c.Key.Child] == partGone && c.Schedule == nil && c.Phase != Unplaced
+		if takesTurn && !c.Spec.PerNode && len(heirs) > 0 {
+			p.heirs[c.Key.Child], heirs = heirs[0], heirs[1:]
+		}
+	}
+	return p
 }

@@ -123,7 +123,7 @@ func (g *generator) changes(n sup.Name) string {
 	}
 	restarts := map[sup.ChildID]uint64{}
 	for _, c := range want {
-		if c.Action == sup.ChangeRestart {
+		if c.Action == sup.ChangeRestart && !before[c.Child].Halted { // a stopped child only takes its spec (S47)
 			restarts[c.Child] = 1
 		}
 	}

@@ -114,6 +114,8 @@
 //   - singly: as a rolling update; a child's [Swap] is the data needed to revert it
 //   - step: a child's share of a rollout; turn: its permission to be out of service for a replacement
 //   - heir: a new child that replaces a removed one in the same turn, as in a rename
+//   - parked: stopped by an apply that removes it without an heir, and kept until the apply has succeeded
+//   - peer: one of the children of a tree that run the same program on separate volumes
 //   - available: running for min_healthy_time; serving: running, reachable and not unready
 //   - tree: the data of a top-level supervisor that outlives its children, such as its revisions
 //   - dynamic child: a child that no manifest declares; key: one that is made from a template by name

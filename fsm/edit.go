@@ -243,7 +243,7 @@ func (tx *txn) free(sv *supervisor, c *Child, reason sup.ExitReason, detail stri
 	tx.recordRunTime(c)
 	tx.recordAttemptExit(c, reason, detail)
 	tx.pauseDeliveries(c, exit)
-	c.LastExit, c.Exchanged = exit, 0
+	c.LastExit, c.RevertedExit, c.Exchanged = exit, nil, 0
 	c.Unmovable, c.Readiness, c.Keep, c.Fenced = false, nil, false, false
 	if c.Why != WhyMove {
 		tx.setMoveTarget(c, "")
@@ -256,6 +256,9 @@ func (tx *txn) free(sv *supervisor, c *Child, reason sup.ExitReason, detail stri
 // stopSlot moves a Placed or Running slot to Stopping. why determines what happens after the stop.
 func (tx *txn) stopSlot(sv *supervisor, c *Child, why Why) {
 	c = tx.editChild(sv, c)
+	if tx.observeStop != nil {
+		tx.observeStop(c, why)
+	}
 	switch c.Phase {
 	case Unplaced:
 		panic("fsm: slot guard: a free slot is stopped")

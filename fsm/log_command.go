@@ -424,6 +424,8 @@ type ApplyManifest struct {
 	Pull bool `json:"pull" cbor:"600,keyasint,omitempty" since:"6,optional"`
 	// AllowDataLoss makes the leader accept a change that endangers the data of a child. Apply ignores it.
 	AllowDataLoss bool `json:"allow_data_loss" cbor:"601,keyasint,omitempty" since:"6,optional"`
+	// Listening has the published ports on which the leader has found the replaced children listening (S50b).
+	Listening []int `cbor:"1550,keyasint,omitempty" since:"12,optional"`
 }
 
 // Placement proposes a node for a slot. Apply ignores it unless the slot awaits placement, Session

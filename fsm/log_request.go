@@ -106,8 +106,9 @@ type Rollback struct {
 	Revision uint64   `cbor:"2,keyasint"`
 	IfMatch  string   `cbor:"3,keyasint,omitempty"`                          // as in ApplyManifest
 	Force    bool     `json:"force" cbor:"221,keyasint,omitempty" since:"4"` // as in ApplyManifest
-	// AllowDataLoss is as in ApplyManifest.
-	AllowDataLoss bool `json:"allow_data_loss" cbor:"601,keyasint,omitempty" since:"6,optional"`
+	// AllowDataLoss and Listening are as in ApplyManifest.
+	AllowDataLoss bool  `json:"allow_data_loss" cbor:"601,keyasint,omitempty" since:"6,optional"`
+	Listening     []int `cbor:"1550,keyasint,omitempty" since:"12,optional"`
 }
 
 // CancelRollout ends a supervisor's running rollout and reverts its unfinished turns (S55).

@@ -3,7 +3,7 @@ package fsm
 import sup "github.com/supnode/supnode/supervisor"
 
 // A child that is stopped manually keeps its record and is marked Halted. It runs again only after
-// a manual start, a change of its spec or a new start of its supervisor (S47).
+// a manual start or a new start of its supervisor (S47).
 
 // stopChild stops a child without removing it. Like terminate_child it bypasses the operation
 // queue, unless an apply is stopping the child.

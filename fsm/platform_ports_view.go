@@ -257,3 +257,34 @@ func (s *State) PortWarnings(spec *sup.Spec) (warnings []string) {
 	}
 	return warnings
 }
+
+// ReplacedBackends returns the running commands that an apply or a rollback would stop, by their published ports.
+func (s *State) ReplacedBackends(cmd Command) map[int][]Backend {
+	apply := cmd.ApplyManifest
+	if cmd.Rollback != nil {
+		apply, _ = s.resolveRollback(cmd.Rollback) // Apply reports the problem
+	}
+	if apply == nil || apply.Scaled != nil {
+		return nil
+	}
+	services := slices.DeleteFunc(s.Services().Ports, func(p Service) bool { return topLevel(p.Owner.Supervisor) != apply.Spec.Name })
+	if len(services) == 0 {
+		return nil
+	}
+	changes, _ := s.Changes(&apply.Spec)
+	replaced := keySet{}
+	for _, ch := range changes {
+		if ch.Action != sup.ChangeSet {
+			replaced[changedKey(apply.Spec.Name, ch)] = true
+		}
+	}
+	backends := map[int][]Backend{}
+	for _, service := range services {
+		for _, b := range service.Backends {
+			if c := s.Child(b.Key); s.runsReachably(c) && s.findUpwards(c, func(c *Child) bool { return replaced[c.Key] }) != nil {
+				backends[service.Listen.Port()] = append(backends[service.Listen.Port()], b)
+			}
+		}
+	}
+	return backends
+}

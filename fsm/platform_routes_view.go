@@ -31,7 +31,8 @@ type Route struct {
 	Backends []Backend      `cbor:"6,keyasint,omitempty"`
 
 	ResponseTimeout sup.Duration `cbor:"640,keyasint,omitempty" since:"6"`
-	// Draining is set while a replica is stopping, which it may delay for its open requests.
+	// Draining is set while a replica is stopping, which it may delay for its open requests, and until its
+	// planned replacement runs.
 	Draining bool `cbor:"641,keyasint,omitempty" since:"6"`
 
 	Redirect string `cbor:"660,keyasint,omitempty" since:"6"` // the host to which its requests are redirected
@@ -110,8 +111,8 @@ func sameRouting(a, b *sup.Route) bool {
 		slices.Equal(a.AllHosts(), b.AllHosts()) && slices.Equal(a.Nodes, b.Nodes)
 }
 
-// addRouteBackends adds the running children of sv to their routes, and marks the routes of stopping
-// children as draining.
+// addRouteBackends adds the running children of sv to their routes, and marks the routes of children that
+// are being replaced as draining.
 func (sv *supervisor) addRouteBackends(routes map[string]*Route) {
 	next := map[sup.ChildID]*sup.Route{} // a child that does not restart gets its new route at once
 	if op := sv.record.Op; op != nil && op.Next != nil {
@@ -125,7 +126,7 @@ func (sv *supervisor) addRouteBackends(routes map[string]*Route) {
 		return
 	}
 	for c := range sv.children.All() {
-		if c.Phase != Running && c.Phase != Stopping || c.IsSupervisor() {
+		if c.Phase != Running && !c.isBeingReplaced() || c.IsSupervisor() {
 			continue
 		}
 		for _, r := range []*sup.Route{c.Spec.Route, next[c.Key.Child]} {
@@ -137,7 +138,7 @@ func (sv *supervisor) addRouteBackends(routes map[string]*Route) {
 				if route == nil { // no reachable state is known to lack it, but a panic here would end every server
 					continue
 				}
-				if c.Phase == Stopping {
+				if c.Phase != Running {
 					route.Draining = true
 				} else if n := len(route.Backends); n == 0 || route.Backends[n-1].Key != c.Key {
 					route.Backends = append(route.Backends, Backend{Key: c.Key, Inc: c.Inc, Node: c.Node,
@@ -146,6 +147,14 @@ func (sv *supervisor) addRouteBackends(routes map[string]*Route) {
 			}
 		}
 	}
+}
+
+// isBeingReplaced reports whether a child that is not running is stopping, or is starting after a planned stop.
+func (c *Child) isBeingReplaced() bool {
+	isStarting := (c.Phase == Placed || c.awaitsStart()) && c.PendingReason == "" && !c.Disconnected()
+	wasStopped := c.LastExit != nil && (c.LastExit.Reason == sup.ExitShutdown || c.LastExit.Reason == sup.ExitKilled)
+	isPlanned := c.Turn != nil || c.Swap != nil || wasStopped
+	return c.Phase == Stopping || c.Part == partReplaced || isStarting && isPlanned
 }
 
 // versionOf returns Backend.Version. The command includes the digests of its image, bundle and files.

@@ -187,7 +187,9 @@ func (p *proposer) consider(f *field, c *Child, sel sup.Selector, spread string,
 		reason = "the child is pinned to " + string(sel.Node)
 	}
 	if reason == "" {
-		reason = crowded(c, p.countOf(of, n.Name))
+		if !p.s.isBoundTo(c, n.Name) {
+			reason = crowded(c, p.countOf(of, n.Name))
+		}
 	}
 	if n.Name == p.gone && reason == "" {
 		reason = "down"

@@ -32,6 +32,9 @@ type Child struct {
 	PendingReason string `cbor:"15,keyasint,omitempty"`
 	StartedAt     int64  `cbor:"16,keyasint,omitempty"` // wall time of the last init's return, Unix ns
 	LastExit      *Exit  `cbor:"17,keyasint,omitempty"`
+	// RevertedExit is the failure of a replacement after which the child was reverted and stayed down. LastExit
+	// is then that of its restored spec, on which its dependents rely.
+	RevertedExit *Exit `cbor:"1551,keyasint,omitempty" since:"12"`
 	// Waiters are the requests that wait for this child to run or to be gone.
 	Waiters []Waiter `cbor:"18,keyasint,omitempty"`
 	// Seat orders the child among those that wait for a node, or among those on its node.
@@ -139,6 +142,8 @@ type Child struct {
 	Woken bool `cbor:"1541,keyasint,omitempty" since:"12"`
 	// NewArgs is set on a key that has taken arguments, until it runs with them (otp_key_arguments.go).
 	NewArgs bool `cbor:"1542,keyasint,omitempty" since:"12"`
+	// Parked is set on a child that is down until an apply either removes it or fails (rollout_parking.go).
+	Parked Parking `cbor:"1550,keyasint,omitempty" since:"12"`
 
 	noted bool   // this copy is listed in Applied.Changed
 	rev   uint64 // the transaction that made this copy and may still modify it
@@ -274,7 +279,7 @@ func (c *Child) Status(now int64) sup.Status {
 	case c.passive():
 		return sup.StatusPassive
 	case c.staysDown():
-		if c.Halted {
+		if c.Halted || c.Parked == parkedRunning {
 			return sup.StatusStopped
 		}
 		return sup.StatusExited
@@ -436,7 +441,9 @@ func (c *Child) returnFlags() returnFlags {
 
 // isListed reports whether c is part of the current manifest of its supervisor, which exports show and
 // with which applies are compared.
-func (c *Child) isListed() bool { return c.Why != WhyTerminate && !c.Spec.OneOff }
+func (c *Child) isListed() bool {
+	return c.Why != WhyTerminate && !c.Spec.OneOff && c.Parked == notParked
+}
 
 // stoppedByApply reports whether the current apply stops the child.
 func (c *Child) stoppedByApply() bool { return c.Part == partGone || c.Part == partReplaced }

@@ -32,17 +32,26 @@ type replicaIndex struct {
 	turns      childIndex[sup.NodeName] // all holders of turns, by Turn.Node
 	dependents int                      // children with after
 	publishers int                      // children with publish or route
+	aliased    int                      // children with aliases
 	privates   int                      // children with network: private
 	// listened is set once a child, a revert or an apply has had a spec that mayListen. Until then, the
 	// searches for ports and routes skip the supervisor's specs.
 	listened bool
 }
 
+// indexedSet returns the set among whose members c counts, or "".
+func (c *Child) indexedSet() sup.ChildID {
+	if c.Parked != notParked {
+		return ""
+	}
+	return c.Spec.ReplicaOf
+}
+
 // reserve sizes an empty index for the given children, all of which must then be added.
 func (x *replicaIndex) reserve(children []*Child) {
 	sizes := map[sup.ChildID]int{}
 	for _, c := range children {
-		if set := c.Spec.ReplicaOf; set != "" {
+		if set := c.indexedSet(); set != "" {
 			sizes[set]++
 		}
 	}
@@ -59,7 +68,7 @@ func (x *replicaIndex) add(c *Child) { x.update(c, 1) }
 func (x *replicaIndex) remove(c *Child) { x.update(c, -1) }
 
 func (x *replicaIndex) update(c *Child, by int) {
-	if set := c.Spec.ReplicaOf; set != "" {
+	if set := c.indexedSet(); set != "" {
 		x.members.update(set, c.Key.Child, by > 0)
 	}
 	x.updatePacing(c, by)
@@ -76,6 +85,9 @@ func (x *replicaIndex) updatePacing(c *Child, by int) {
 	}
 	if len(c.Spec.After) > 0 {
 		x.dependents += by
+	}
+	if len(c.Spec.Aliases) > 0 {
+		x.aliased += by
 	}
 	if len(c.Spec.Publish) > 0 || c.Spec.Route != nil {
 		x.publishers += by

@@ -61,6 +61,26 @@ type Step struct {
 	Previous *Swap `cbor:"5,keyasint,omitempty"`
 	// Subtree is the new spec of a sub-supervisor that can be updated without stopping it.
 	Subtree *sup.ChildSpec `cbor:"6,keyasint,omitempty"`
+	// Parks is set if the child is removed without an heir, and is to return if the apply fails.
+	Parks bool `cbor:"7,keyasint,omitempty" since:"12"`
+	// Unpartnered is set if the child is removed, and must stop before the children in Op.Unpaired start.
+	Unpartnered bool `cbor:"8,keyasint,omitempty" since:"12"`
+}
+
+// Parking says whether an apply has stopped a child in order to remove it, and what its failure would restore.
+type Parking uint8
+
+// The states of Child.Parked.
+const (
+	notParked     Parking = 0
+	parkedRunning Parking = 1 // it starts again
+	parkedDown    Parking = 2 // it was down already, and stays so
+)
+
+// Handover records that an apply gives a port, name or volume of a removed child to the child To.
+type Handover struct {
+	Claim string      `cbor:"1,keyasint"` // see claimsOf
+	To    sup.ChildID `cbor:"2,keyasint"`
 }
 
 // Turn is held by a child from its planned stop until its successor is available, fails or proves
@@ -91,6 +111,8 @@ type Swap struct {
 	Exit *Exit `cbor:"6,keyasint,omitempty"`
 	// Order is the place in the start order, to which a child returns if its heir fails.
 	Order uint64 `cbor:"7,keyasint,omitempty" since:"10"`
+	// Stays is set if the child had been stopped manually, and its replacement is not to start (S47).
+	Stays bool `cbor:"8,keyasint,omitempty" since:"12"`
 }
 
 // rolling reports whether a rollout is running.
@@ -206,3 +228,12 @@ const (
 	needsScan        watchState = iota
 	turnAwaitsReport            // it is starting or stopping in its turn, and has not changed since the last scan
 )
+
+func (sv *supervisor) parkedChildren() (parked []*Child) {
+	for c := range sv.children.All() {
+		if c.Parked != notParked {
+			parked = append(parked, c)
+		}
+	}
+	return parked
+}

@@ -98,6 +98,14 @@ type Op struct {
 	Returning []returnFlags `cbor:"840,keyasint,omitempty" since:"7"`
 	// Scaled is ApplyManifest.Scaled.
 	Scaled *sup.Key `cbor:"220,keyasint,omitempty" since:"4"`
+
+	// Unpaired has the manifest IDs of the new children that may take over the work of removed ones, although they
+	// are not their heirs. Undoing is set once a failed apply removes them again.
+	Unpaired  []sup.ChildID `cbor:"1550,keyasint,omitempty" since:"12"`
+	Undoing   bool          `cbor:"1551,keyasint,omitempty" since:"12"`
+	Handovers []Handover    `cbor:"1552,keyasint,omitempty" since:"12"`
+	// Listening is ApplyManifest.Listening. Only a top-level supervisor has it.
+	Listening []int `cbor:"1553,keyasint,omitempty" since:"12"`
 }
 
 // addFailure counts a child that failed to start. The first problem is the one that is reported.

@@ -27,6 +27,7 @@ var exemptGates = map[string]string{
 	"Recover:RecordedServers":             notInApply,
 	"ScaleBase:PartialApplies":            notInApply,
 	"salvageTree:LastingState":            notInApply,
+	"limitedStarts:SafeDeploys":           notInApply,
 	"cancelRemedy:CancelledJobs":          notInApply,
 
 	"beginRun:RunRecords":          notInOlderLogs, // Entry.Agreed

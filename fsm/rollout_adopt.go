@@ -101,8 +101,15 @@ func (sv *supervisor) childrenToReplace() (children []*Child) {
 }
 
 // restartWithSpec restarts a stopped child with a new spec, without charging the restart intensity (S16).
+// A child that was stopped manually only takes the spec.
 func (tx *txn) restartWithSpec(sv *supervisor, c *Child, spec *sup.ChildSpec) {
 	c = tx.setSpec(sv, c, spec)
+	if c.Swap != nil && c.Swap.Stays {
+		c.Part, c.Swap = partNone, nil
+		tx.halt(sv, c)
+		tx.countProgress(sv)
+		return
+	}
 	c = tx.queueRestart(sv, c)
 	tx.awaitStartInApply(sv, c)
 }

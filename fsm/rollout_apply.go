@@ -61,6 +61,7 @@ func (tx *txn) beginApply(sv *supervisor, key, by string, c *ApplyManifest) Resu
 		tx.noteAttempted(sv, spec, changes)
 	}
 	op := &Op{Kind: opApplying, Next: new(*spec), Changes: changes, Waiters: requestKeys(key), Scaled: c.Scaled}
+	op.Listening = c.Listening
 	op.Singly = tx.has(feature.RollingUpdates) && !spec.Strategy.InOrder()
 	tx.beginStopPhase(sv, op, c.Force)
 	return Result{Status: Pending}
@@ -158,7 +159,8 @@ func (tx *txn) assignPart(sv *supervisor, c *Child, part Part) {
 	c = tx.editChild(sv, tx.cancelStart(sv, c))
 	c.Part, c.Swap = part, swap
 	tx.setMoveTarget(c, "")
-	if c.Why != whyNone && c.Why != WhyTerminate { // a stop is in progress or deferred
+	staysStopped := swap != nil && swap.Stays
+	if c.Why != whyNone && c.Why != WhyTerminate && (!staysStopped || c.Phase == Unplaced) { // a stop is in progress or deferred
 		c.Why = whyChange
 	}
 	if part == partGone {
@@ -217,6 +219,9 @@ func (tx *txn) stopReplaced(sv *supervisor) {
 
 // finishApply ends an apply and answers its requests.
 func (tx *txn) finishApply(sv *supervisor) {
+	if sv.record.Op.Early {
+		tx.returnParked(sv)
+	}
 	rec := tx.edit(sv)
 	op := rec.Op
 	tx.finishRollout(sv, op.Problem)
@@ -285,7 +290,7 @@ func (s *State) resolveRollback(c *Rollback) (*ApplyManifest, *sup.Problem) {
 	if p != nil {
 		return nil, p
 	}
-	return &ApplyManifest{Spec: spec, Home: s.Home(c.Name), IfMatch: c.IfMatch, Force: c.Force}, nil
+	return &ApplyManifest{Spec: spec, Home: s.Home(c.Name), IfMatch: c.IfMatch, Force: c.Force, Listening: c.Listening}, nil
 }
 
 func (tx *txn) rollback(key string, c *Rollback) Result {

@@ -63,7 +63,7 @@ func (s *State) rolloutRoot(sv *supervisor) *supervisor {
 }
 
 // markCancelled marks one level of a rollout as cancelled, and prepares to revert the replacements that
-// are not yet available, unless one is the last replica that serves. It returns the sub-supervisors in
+// are not yet available, unless one is the last replica that serves or has a peer that is down. It returns the sub-supervisors in
 // which the rollout continues.
 func (tx *txn) markCancelled(sv *supervisor) (nested []*supervisor) {
 	tx.editRollout(sv).Cancelled = true
@@ -71,7 +71,7 @@ func (tx *txn) markCancelled(sv *supervisor) (nested []*supervisor) {
 		switch {
 		case c.inStep(stepNested):
 			nested = append(nested, tx.subtree(c))
-		case c.isUnprovenReplacement() && tx.awaitedSibling(sv, c, tx.unresponsive) == nil:
+		case c.isUnprovenReplacement() && tx.awaitedSibling(sv, c, tx.unresponsive) == nil && tx.downPeer(c, tx.unresponsive) == nil:
 			tx.reopenReplacement(sv, tx.editChild(sv, c))
 		}
 	}
@@ -139,7 +139,10 @@ func (tx *txn) revertDisconnected(sv *supervisor, c *Child) *Child {
 // pending on those nodes become restarts.
 func (tx *txn) cancelStalledRollout(sv *supervisor) {
 	if !sv.record.Rollout.Halted {
-		const why = " because a newer manifest was applied while it waited for a node that is down"
+		why := " because a newer manifest was applied while it waited for a node that is down"
+		if _, down := tx.heldByPeer(sv); down != nil {
+			why = fmt.Sprintf(" by a later request while it waited for %s", down.Key)
+		}
 		tx.editRollout(sv).Cancelled = true
 		tx.failRollout(sv, rolloutCancelled(sv.record.Name, why))
 	}

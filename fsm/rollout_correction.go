@@ -10,6 +10,7 @@ import (
 // A routed child, which is a child with an HTTP route, may take an hour to start, for example because it
 // listens on the wrong port. An apply that replaces such a child is a correction (S55a). This file finds
 // the corrected children and restarts them; correctStart (rollout_takeover.go) decides when.
+// A child whose update waits for its published ports (S50b) counts as routed here.
 
 // correctedChildren returns the children of sv that are, or contain, a routed child whose first start or
 // update is in progress and which next changes or removes. next may be nil.
@@ -39,12 +40,20 @@ func (s *State) corrects(next *sup.ChildSpec, c *Child) bool {
 	if c.IsSupervisor() {
 		return len(s.correctedChildren(s.subtree(c), next.Supervisor)) > 0
 	}
-	if c.Phase != Placed || c.Spec.Route == nil || c.hasRunItsSpec() {
+	if c.Phase != Placed || !s.mustListen(c) || c.hasRunItsSpec() {
 		return false
+	}
+	if len(s.AwaitedPorts(c)) > 0 && !slices.EqualFunc(c.Spec.Publish, next.Publish, samePorts) {
+		return true
+	}
+	if c.Spec.Route == nil {
+		return len(c.Spec.RestartFields(*next)) > 0
 	}
 	// A running child adopts a new route, but a start would keep waiting for the old port.
 	return next.Route == nil || next.Route.Port != c.Spec.Route.Port || len(c.Spec.RestartFields(*next)) > 0
 }
+
+func samePorts(a, b sup.PublishedPort) bool { return a.Listen == b.Listen && a.Port == b.Port }
 
 // withCorrections adds the restarts that the correction of a first start needs: those of the corrected
 // children, and those of the children that have yet to start, for which the apply then waits.
@@ -68,6 +77,7 @@ func (s *State) withCorrections(sv *supervisor, spec *sup.Spec, changes []sup.Ch
 // apply that corrects it.
 func (tx *txn) replaceStart(sv *supervisor, correction Queued, p *sup.Problem) {
 	tx.editOp(sv).Problem = p
+	tx.noteCorrectedStart(sv)
 	tx.endStart(sv, startCorrected)
 
 	// An apply that finds no revision records the current specs as the first (reconstructRevision).
@@ -84,4 +94,14 @@ func (tx *txn) replaceStart(sv *supervisor, correction Queued, p *sup.Problem) {
 			tx.editChild(sv, c).waiveFirstStart()
 		}
 	}
+}
+
+// noteCorrectedStart counts the manifest of a start that is corrected as a failed apply. It becomes no revision,
+// although its children stay.
+func (tx *txn) noteCorrectedStart(sv *supervisor) {
+	t := tx.trees.Get(sv.record.Name)
+	if t.manifest() == nil || t.Pending == nil || t.startMode() == startResume || !tx.has(feature.SafeDeploys) {
+		return
+	}
+	tx.noteAttempted(sv, t.Pending, slices.Concat(t.Pending.Creation(), t.manifest().Creation()))
 }

@@ -67,7 +67,7 @@ func (d dependencies) get(id sup.ChildID) dependency {
 		return dep
 	}
 	members := d.sv.replicas.members[id]
-	if d.sv.children.Get(id) != nil {
+	if c := d.sv.children.Get(id); c != nil && c.Parked == notParked {
 		members = map[sup.ChildID]struct{}{id: {}}
 	}
 	decisive := dependency{state: depReady}

@@ -26,7 +26,16 @@ func (s *State) saveForRevert(c *Child) *Swap {
 	case c.Phase == Unplaced && c.Why == whyNone: // it waits to start
 		saved.Down = true
 	}
+	if s.staysStopped(c) {
+		saved.Stays, saved.Idle, saved.Halted = true, true, true
+	}
 	return saved
+}
+
+// staysStopped reports whether c was stopped manually, so that an apply changes its spec without starting it (S47).
+// It may be a former primary, which must not run again.
+func (s *State) staysStopped(c *Child) bool {
+	return (c.Halted || c.Why == WhyHalt) && !c.OnDemand && c.Schedule == nil && s.has(feature.SafeDeploys)
 }
 
 // reopenReplacement makes the apply wait again for the editable child c, whose replacement has already
@@ -66,6 +75,9 @@ func (tx *txn) restoreChild(sv *supervisor, c *Child, old *Swap, p *sup.Problem)
 	if old != nil && (old.Old.ID == c.Key.Child || sv.record.hasTemplate()) {
 		c = tx.setSpec(sv, c, old.Old)
 		if c.staysDownIfRestored(old) {
+			if c.crashedLast() && tx.has(feature.SafeDeploys) {
+				c.RevertedExit = c.LastExit
+			}
 			c.Halted, c.LastExit = old.Halted, old.Exit
 		} else {
 			tx.queueRestart(sv, c)
@@ -81,6 +93,9 @@ func (tx *txn) restoreChild(sv *supervisor, c *Child, old *Swap, p *sup.Problem)
 			restored.waiveFirstStart() // a failed first start would remove it for good
 		}
 		tx.inheritTurn(sv, restored, c)
+		if old.Stays {
+			tx.halt(sv, restored)
+		}
 	}
 }
 

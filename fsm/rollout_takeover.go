@@ -25,6 +25,7 @@ import (
 //
 //	takeOverStalled  a rollout that waits  is any apply            at the end of   is cancelled
 //	                 only for lost nodes                           each entry
+//	                 or peers that are down
 //
 //	takeOverBlocked  a group's restart or  is any apply            on arrival and  becomes part of the
 //	                 apply, whose next                             after each      new apply
@@ -158,6 +159,9 @@ func (tx *txn) takeOverStalled(sv *supervisor) {
 	if len(queue) == 0 || !tx.has(feature.RolloutTakeover) {
 		return
 	}
+	if tx.overridePeerWait(sv) {
+		return
+	}
 	first := queue[0].ApplyManifest
 	firstMatches := first != nil && first.IfMatch != "" && tx.checkETag(first) == nil
 	isUnconditional := func(q Queued) bool { return q.isApply() && q.ApplyManifest.IfMatch == "" }
@@ -169,6 +173,31 @@ func (tx *txn) takeOverStalled(sv *supervisor) {
 		tx.waiveFirstIfMatch(sv)
 	}
 	tx.cancelStalledRollout(sv)
+}
+
+// overridePeerWait runs the queued requests that may end a wait for a peer (S52a): the restart or stop of one
+// child with a volume, and a forced restart, which cancels the rollout. It reports whether there was any.
+func (tx *txn) overridePeerWait(sv *supervisor) bool {
+	if _, down := tx.heldByPeer(sv); down == nil {
+		return false
+	}
+	for i, q := range sv.record.Queue {
+		var c *Child
+		switch {
+		case q.RollingRestart != nil && q.RollingRestart.Force:
+			tx.cancelStalledRollout(sv)
+			return true
+		case q.RestartChild != nil:
+			c = sv.children.Get(q.RestartChild.Key.Child)
+		case q.StopChild != nil:
+			c = sv.children.Get(q.StopChild.Key.Child)
+		}
+		if c != nil && c.mayHavePeers() && c.Part == partNone {
+			tx.runAndAnswer(sv, tx.takeQueued(sv, i))
+			return true
+		}
+	}
+	return false
 }
 
 // takeOverBlocked runs the queued applies, ahead of other requests, for as long as a child without an

@@ -137,6 +137,9 @@ func (s *State) Staying(n sup.NodeName, limit int) (stay []sup.Staying) {
 		if why == "" {
 			why = s.moveObstacle(c)
 		}
+		if down := s.downPeer(c, nil); down != nil && why != "" {
+			why += "; keep the node up, because " + s.describePeerWait(c, down)
+		}
 		if why != "" {
 			stay = append(stay, sup.Staying{Supervisor: c.Key.Supervisor, Child: c.Key.Child, Reason: why})
 		}

@@ -58,6 +58,9 @@ func (s *State) checkSiblings(sv *supervisor, spec *sup.ChildSpec) *sup.Problem 
 	if sv.reaches(spec.After, spec.ID) {
 		return invalidField("after", "%q would wait for itself through its dependencies; remove one of them", spec.ID)
 	}
+	if p := cmp.Or(sv.checkEmptyDependents(spec), sv.checkAliases(spec)); p != nil && s.has(feature.SafeDeploys) {
+		return p
+	}
 	if sv.replicas.dependents > 0 && (spec.Schedule != nil || spec.Restart == sup.Temporary) {
 		for c := range sv.children.All() {
 			if slices.Contains(c.Spec.After, spec.ID) {
@@ -66,6 +69,42 @@ func (s *State) checkSiblings(sv *supervisor, spec *sup.ChildSpec) *sup.Problem 
 		}
 	}
 	return s.checkSiblingPorts(sv.record.Name, spec)
+}
+
+// checkEmptyDependents rejects a new child that cannot be the dependency of a set without replicas.
+func (sv *supervisor) checkEmptyDependents(spec *sup.ChildSpec) *sup.Problem {
+	for _, set := range sv.record.Spec.EmptySets {
+		if slices.Contains(set.Spec.After, spec.ID) && (spec.Schedule != nil || spec.Restart == sup.Temporary) {
+			return invalidField("id", "%q starts after %q, which therefore cannot be temporary or scheduled", set.Spec.ID, spec.ID)
+		}
+	}
+	return nil
+}
+
+// checkAliases rejects a new child that would share a host name with a sibling.
+func (sv *supervisor) checkAliases(spec *sup.ChildSpec) *sup.Problem {
+	if len(spec.Aliases)+sv.replicas.aliased+len(sv.record.Spec.EmptySets) == 0 {
+		return nil
+	}
+	check := func(other *sup.ChildSpec) *sup.Problem {
+		for _, pair := range [][2]*sup.ChildSpec{{spec, other}, {other, spec}} {
+			for _, alias := range pair[0].Aliases {
+				isAlias := func(name string) bool { return strings.EqualFold(name, alias) }
+				if isAlias(string(pair[1].ManifestID())) || slices.ContainsFunc(pair[1].Aliases, isAlias) {
+					return invalidField("aliases", "%.100q is already a name of child %q", alias, other.ManifestID())
+				}
+			}
+		}
+		return nil
+	}
+	var p *sup.Problem
+	for c := range sv.children.All() {
+		p = cmp.Or(p, check(c.Spec))
+	}
+	for i := range sv.record.Spec.EmptySets {
+		p = cmp.Or(p, check(&sv.record.Spec.EmptySets[i].Spec))
+	}
+	return p
 }
 
 // checkSiblingPorts rejects a new child of n if its tree already uses or publishes one of the child's

@@ -101,3 +101,6 @@ func (s *State) checkPlaceable(sv *supervisor, c *Child, next *sup.ChildSpec, ho
 	}
 	return p
 }
+
+// serves reports whether clients can use a child now.
+func (s *State) serves(c *Child) bool { return s.runsReachably(c) && !c.Unready() }

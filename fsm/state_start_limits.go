@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"iter"
+	"slices"
 
 	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
@@ -23,7 +24,7 @@ const (
 type StartLimits struct {
 	Ready    sup.Duration // bounds the start
 	Longest  sup.Duration // if set, Ready excludes waits for a processor or a disk, and this includes them (S14b)
-	Listen   sup.Duration // if set, replaces Ready while the start waits only for the port of a route
+	Listen   sup.Duration // if set, replaces Ready while the start waits only for its ports (mustListen)
 	Patience sup.Duration // if set, the timeout of clients that wait for that port; the start continues
 	Report   sup.Duration // if set, the node reports the start's progress at this interval
 	Proven   bool         // the child has run with this spec, so it is not killed for being slow to listen
@@ -41,7 +42,7 @@ func (s *State) StartLimits(c *Child) StartLimits {
 	}
 	limits.Report = slowStartInterval
 	switch {
-	case c.Spec.Route == nil || limits.Proven:
+	case !s.mustListen(c) || limits.Proven:
 	case !c.Stateful && !c.Spec.HasInitTimeout():
 		limits.Listen, limits.Patience = listenTimeout, listenClientTimeout
 	case c.Swap != nil && s.HasLegacyDefaults(c.Key.Supervisor, c.Spec) && fitsLegacyTimeout(c.Spec):
@@ -50,6 +51,24 @@ func (s *State) StartLimits(c *Child) StartLimits {
 		limits.Ready, limits.Listen = sup.DefaultInitTimeout, limits.Ready
 	}
 	return limits
+}
+
+// mustListen reports whether the start of c lasts until it listens, on the port of its route or on AwaitedPorts.
+func (s *State) mustListen(c *Child) bool { return c.Spec.Route != nil || len(s.AwaitedPorts(c)) > 0 }
+
+// AwaitedPorts returns the ports on which a child that an apply starts must listen, because they are published and
+// worked before the apply (S50b). 0 stands for its PORT.
+func (s *State) AwaitedPorts(c *Child) (ports []int) {
+	if len(c.Spec.Publish) == 0 || c.hasRunItsSpec() || c.Schedule != nil {
+		return nil
+	}
+	rec := s.Supervisor(topLevel(c.Key.Supervisor))
+	for _, p := range c.Spec.Publish {
+		if rec != nil && rec.applying() && slices.Contains(rec.Op.Listening, p.Listen.Port()) {
+			ports = append(ports, p.Port)
+		}
+	}
+	return ports
 }
 
 // hasRunItsSpec is false during a child's first start and during its update.
@@ -97,7 +116,7 @@ func (s *State) isOverdue(c *Child) bool {
 // isProtected reports whether c may be migrating a database, so that neither a newer apply nor a drain may
 // stop it (S55a).
 func (s *State) isProtected(c *Child) bool {
-	startsNewSpec := c.Phase == Placed && c.Spec.Route != nil && !c.hasRunItsSpec()
+	startsNewSpec := c.Phase == Placed && s.mustListen(c) && !c.hasRunItsSpec()
 	return startsNewSpec && s.has(feature.ProtectedStarts) && !s.unreachable(c) && !s.isOverdue(c)
 }
 

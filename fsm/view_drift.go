@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -27,11 +28,21 @@ func (s *State) Apart(n sup.Name, changes []sup.Change) []string {
 			replaced[changedKey(n, c)] = true
 		}
 	}
-	findings := s.drift(sv, concerned, s.describeOneOffs(sv, replaced))
+	findings := s.describeOneOffs(sv, replaced)
+	for _, ch := range changes {
+		if c := s.Child(changedKey(n, ch)); c != nil && ch.Action != sup.ChangeStop && s.staysStopped(c) {
+			findings = append(findings, describeStopped(c))
+		}
+	}
+	findings = s.drift(sv, concerned, slices.Compact(findings))
 	if more := len(findings) - maxDrift; more > 0 {
 		findings = append(findings[:maxDrift], fmt.Sprintf("and %d more", more))
 	}
 	return findings
+}
+
+func describeStopped(c *Child) string {
+	return fmt.Sprintf("child %s was stopped manually and stays stopped; to start it, run `supnode restart %[1]s`", c.Key)
 }
 
 // describeOneOffs says whether each one-off command in a tree outlasts an apply that replaces the given children.
@@ -56,7 +67,8 @@ func (s *State) describeOneOffs(sv *supervisor, replaced keySet) (findings []str
 // children, which the apply changes anyway.
 func (s *State) drift(sv *supervisor, concerned map[sup.ChildID]bool, findings []string) []string {
 	for c := range sv.children.All() {
-		if concerned[c.Key.Child] || c.Spec.OneOff || c.Schedule != nil || c.Wants && s.awaitsOwnNode(c.Spec) {
+		isChanged := concerned[c.Key.Child] || c.Parked != notParked
+		if isChanged || c.Spec.OneOff || c.Schedule != nil || c.Wants && s.awaitsOwnNode(c.Spec) {
 			continue
 		}
 		i := c.info(s.clock, s.wall, s.Selector(c))
@@ -73,7 +85,7 @@ func (s *State) drift(sv *supervisor, concerned map[sup.ChildID]bool, findings [
 			findings = append(findings, fmt.Sprintf("child %s is failing; the next restart is at %s",
 				c.Key, i.RetryAt.UTC().Format(time.RFC3339)))
 		case sup.StatusStopped:
-			findings = append(findings, fmt.Sprintf("child %s was stopped manually and stays stopped until you restart it", c.Key))
+			findings = append(findings, describeStopped(c))
 		default:
 			findings = append(findings, fmt.Sprintf("child %s is not running: it is %s", c.Key, i.Status))
 		}

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"strings"
 
+	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -83,8 +84,8 @@ func (s *State) AddValues(spec *sup.Spec, changes []sup.Change) {
 // several are eligible, and the children whose per_node would leave them without a running copy.
 func (s *State) PlacementWarnings(spec *sup.Spec) (warnings []string) {
 	for _, k := range s.perNodeConversions(spec) {
-		warnings = append(warnings, fmt.Sprintf("changing per_node stops every copy of %s before the new ones start, "+
-			"and a failed start does not bring them back; in that case, run `supnode rollback %s`", k, k.Supervisor))
+		warnings = append(warnings, fmt.Sprintf("changing per_node stops every copy of %s before the new ones start; "+
+			"if they fail and the old ones do not return, run `supnode rollback %s`", k, k.Supervisor))
 	}
 	for m := range levels(spec) {
 		for _, c := range m.Children {
@@ -177,6 +178,7 @@ func (s *State) limitedStarts(m *sup.Spec, wouldStart func(sup.Key) bool) ([]sup
 				staying[c.Node]++
 			}
 		case spec.MaxPerNode == 0, spec.IsJob(), spec.Schedule != nil:
+		case s.volumeHome(&Child{Key: k, Spec: &spec}) != "" && s.has(feature.SafeDeploys): // see isBoundTo
 		// An existing child is left out if it already waits to start, or if its node is not up.
 		case c == nil || !c.awaitsStart() && (c.Node == "" || s.Node(c.Node).Status == MemberUp):
 			limited = append(limited, spec)

@@ -150,6 +150,12 @@ func TestExportAndScaleAfterFailedApply(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := deployed(t, c.before+web)
+			if name == "set becomes single" { // only an earlier version pairs the child old with it, and so leaves both forms
+				p = newPlayer(t, 11)
+				p.run("nodes n1 n2")
+				p.deploy(c.before+web, "v1")
+				p.run("finish")
+			}
 			p.deploy(c.after+web, "v2")
 			for range 10 {
 				if db := p.s.Child(key("app", "db")); db.Phase == Placed {

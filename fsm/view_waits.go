@@ -52,6 +52,9 @@ func (s *State) queueWait(sv *supervisor, q Queued) sup.Wait {
 // operationWait returns what keeps sv from running its next request.
 func (s *State) operationWait(sv *supervisor) sup.Wait {
 	rec := sv.record
+	if held, down := s.heldByPeer(sv); down != nil {
+		return sup.Wait{Child: down.Key.Supervisor.Sub(down.Key.Child), Reason: s.describePeerWait(held, down), Remedy: s.cancelRemedy(sv, nil)}
+	}
 	if c := s.awaitedChild(sv); c != nil {
 		return s.childWait(c)
 	}
@@ -186,4 +189,22 @@ func (s *State) DrainWait(n sup.NodeName, staying []sup.Staying) *sup.Wait {
 		return &w
 	}
 	return new(waitFor(next, "is waiting for its turn", ""))
+}
+
+// PeerProblem says that the rollout of supervisor n waits for a peer that only an operator can bring back, or
+// returns nil.
+func (s *State) PeerProblem(n sup.Name) *sup.Problem {
+	held, down := s.heldByPeer(s.supervisors.Get(n))
+	if down == nil || s.outlook(down) == outlookFailing {
+		return nil
+	}
+	remedy := advise("restart %s", down.Key)
+	if !down.isDown() {
+		remedy = "bring its host back, or let it rejoin empty on another"
+	}
+	return &sup.Problem{
+		Code: sup.CodeStopPending, Supervisor: down.Key.Supervisor, Child: down.Key.Child, Node: down.Node,
+		Detail: fmt.Sprintf("%s; the request is committed and continues when %s runs: %s. "+
+			"If the service can spare both, repeat the request with --force", s.describePeerWait(held, down), down.Key, remedy),
+	}
 }

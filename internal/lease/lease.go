@@ -204,6 +204,10 @@ type Spawn struct {
 	// MaxInitTimeout, if set, exempts from InitTimeout the time in which the command waits for a processor or a
 	// disk. It is then the limit of the whole start, in ns (S14b).
 	MaxInitTimeout int64 `cbor:"1300,keyasint,omitempty" since:"11,optional"`
+	// ListenPorts are published ports on which the command must listen before it is ready (S50b). 0 is its PORT.
+	ListenPorts []int `cbor:"1550,keyasint,omitempty" since:"12,optional"`
+	// ListenTimeout, in ns, replaces a shorter InitTimeout while the start waits only for one of them.
+	ListenTimeout int64 `cbor:"1551,keyasint,omitempty" since:"12,optional"`
 }
 
 // Route is what the node that runs a command knows about its route.

@@ -123,6 +123,13 @@ var otherExamples = map[string]map[string]string{
 		"apply --new-volumes": "TestEachPostgresVersionIsRestored",
 		"backups run":         "TestEachPostgresVersionIsRestored",
 	},
+	"replicated.md": {
+		"name: store":    "TestReplicatedServiceKeepsItsMajority",
+		"supnode apply":  "TestReplicatedServiceKeepsItsMajority",
+		"store is ready": "TestReplicatedServiceKeepsItsMajority",
+		"member remove":  "TestReplicatedServiceKeepsItsMajority",
+		"member add":     "TestReplicatedServiceKeepsItsMajority",
+	},
 	"names.md": {
 		"name: shop":       "TestContainerExamples",
 		"ip_nonlocal_bind": "TestAppsShareADatabaseAtTheBridge",

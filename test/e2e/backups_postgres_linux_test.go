@@ -67,6 +67,6 @@ func TestEachPostgresVersionIsRestored(t *testing.T) {
 		h.Run("supnode volumes restore --yes shop/"+volume+"; "+sql(contents), "1000 orders", "0 carts")
 	}
 	if len(dirs) > 1 { // the way back
-		h.Run("supnode stop shop/db; supnode apply --watch 0 first.yaml; "+sql(contents), "1000 orders")
+		h.Run("supnode stop shop/db; supnode apply --watch 0 first.yaml; supnode restart shop/db; "+sql(contents), "1000 orders")
 	}
 }

@@ -14,6 +14,10 @@ type manifest struct {
 	failed  sup.Code // of the first child that could not be started
 	text    string   // as requested
 
+	unpaired []sup.ChildID // the new children and sets that may do the work of removed ones (S49)
+	added    []*Child      // those of them that it has added
+	undoing  bool          // the apply has failed, and removes them again (S50a)
+
 	stepping, adopted, halted, cancelled, finished bool
 }
 
@@ -52,6 +56,8 @@ func (s *Sup) differences(spec sup.Spec) (parts map[*Child]part, same bool) {
 	for _, ch := range s.Children {
 		i := slices.IndexFunc(spec.Children, func(x sup.ChildSpec) bool { return x.ID == ch.Spec.ID })
 		switch {
+		case ch.parked != "":
+			continue
 		case s.simple():
 			as := *spec.ChildTemplate // children can have different templates after an aborted apply
 			as.ID = ch.Spec.ID
@@ -119,7 +125,7 @@ func (s *Sup) markForStop(ch *Child, p part) {
 	if ch.State == Wanted {
 		ch.State = Down
 	}
-	if ch.State == Stopping && ch.then != terminate {
+	if ch.State == Stopping && ch.then != terminate && (ch.then != keep || ch.owed) {
 		ch.then = change
 	}
 	if p == gone {
@@ -228,6 +234,10 @@ func (s *Sup) updateSelector() {
 
 func (s *Sup) recreate(ch *Child, spec sup.ChildSpec) {
 	ch.Spec, ch.part, ch.crashes = spec, begins, 0
+	if ch.was.hand {
+		s.kept(ch)
+		return
+	}
 	ch.queueRestart("")
 }
 
@@ -259,6 +269,10 @@ func (s *Sup) stepChange() bool {
 	if s.awaitsRollout() || slices.ContainsFunc(s.Children, func(ch *Child) bool { return ch.part == begins }) {
 		return false
 	}
+	if s.undoUnpaired() {
+		return true
+	}
+	s.returnParked()
 	if s.finishRollout(s.change.failed); s.change.failed == "" {
 		s.revision = s.change.text
 	}
@@ -278,6 +292,7 @@ func (s *Sup) endChange(code sup.Code) {
 // interruptApply fails an apply because its supervisor is stopping.
 func (s *Sup) interruptApply() {
 	if s.change != nil {
+		s.removeParked()
 		s.finishRollout(s.refusal())
 		s.endChange(s.refusal())
 		s.change = nil

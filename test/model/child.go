@@ -69,6 +69,7 @@ type Child struct {
 	toward    sup.NodeName // the target of a rebalance
 	part      part
 	was       *place // of one with a part
+	parked    parking
 	owed      bool   // Stopping and exited, but the stop is not acknowledged yet
 	farewell  string // the reason that its supervisor is to be stopped with
 	halt, due bool
@@ -130,7 +131,7 @@ func (ch *Child) Status() sup.Status {
 		}
 	case Down:
 		if !ch.due && ch.part != replaced {
-			if ch.byHand {
+			if ch.byHand || ch.parked == parkedRunning {
 				return sup.StatusStopped
 			}
 			return sup.StatusExited

@@ -35,7 +35,7 @@ func (ch *Child) hasFreeTurn() bool {
 func (ch *Child) awaitedSiblings() (awaited []*Child) {
 	for _, x := range ch.sup.Children {
 		switch {
-		case x == ch, x.Spec.ReplicaOf == "", x.Spec.ReplicaOf != ch.Spec.ReplicaOf && !x.succeeds(ch.Spec.ReplicaOf):
+		case x == ch, x.parked != "", ch.Spec.ReplicaOf == "", x.Spec.ReplicaOf != ch.Spec.ReplicaOf && !x.succeeds(ch.Spec.ReplicaOf):
 		case !ch.available(), ch.sup.inOrder():
 		case ch.isScaledAway() && !x.isWithinCount() && !x.isRenamed() && !x.succeeds(ch.Spec.ReplicaOf):
 		case x.available() && x.part != begins:

@@ -23,6 +23,9 @@ type place struct {
 
 func (s *Sup) place(ch *Child) *place {
 	waits := ch.due || ch.State == Wanted
+	if ch.then == keep {
+		return &place{spec: ch.Spec, rank: ch.rank, idle: true, hand: true}
+	}
 	return &place{spec: ch.Spec, rank: ch.rank, idle: ch.State == Down && !waits, down: waits, hand: ch.byHand, exit: ch.Exit}
 }
 
@@ -31,7 +34,7 @@ func (s *Sup) singly() bool { return s.Op == applying && !s.inOrder() }
 
 // installReplacement installs a stopped child's replacement, or restores the child if the apply has ended.
 func (s *Sup) installReplacement(ch *Child) {
-	if s.change.cancelled && ch.part == begins {
+	if (s.change.cancelled || s.change.undoing) && ch.part == begins {
 		s.restore(ch, ch.was, s.change.failed)
 		return
 	}
@@ -43,7 +46,15 @@ func (s *Sup) installReplacement(ch *Child) {
 	next, was := s.follower(ch, ch.was.successor), ch.was
 	if next != nil && next.ID == ch.Spec.ID {
 		ch.Spec, ch.crashes, ch.probation = *next, 0, false
-		ch.queueRestart("")
+		if was.hand {
+			s.kept(ch) // S47
+		} else {
+			ch.queueRestart("")
+		}
+		return
+	}
+	if next == nil && ch.step != nil && ch.step.parks {
+		ch.park(was.idle)
 		return
 	}
 	ch.part = gone
@@ -119,6 +130,9 @@ func (s *Sup) restore(ch *Child, was *place, code sup.Code) {
 		if s.remove(ch); was != nil {
 			restored := s.add(was.spec)
 			restored.turn, restored.Started, restored.rank = ch.turn, true, was.rank
+			if was.hand {
+				s.kept(restored)
+			}
 			slices.SortFunc(s.Children, func(a, b *Child) int { return a.rank - b.rank })
 		}
 		return

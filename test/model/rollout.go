@@ -13,6 +13,9 @@ type step struct {
 	successor sup.ChildID    // the new child that replaces a removed one
 	previous  *place         // restored if the replacement crashes
 	subtree   *sup.ChildSpec // the new spec of a sub-supervisor that is updated from within
+
+	parks       bool // it is removed, and returns if the apply fails
+	unpartnered bool // it stops before the unpaired new children start
 }
 
 type stepState int
@@ -43,21 +46,22 @@ func (s *Sup) queueSteps(parts map[*Child]part, subtrees map[*Child]*sup.ChildSp
 	if s.change.stepping = s.singly() || len(subtrees) > 0; !s.change.stepping {
 		return
 	}
-	var successors []sup.ChildID
-	for _, spec := range s.change.next.Children {
-		if s.child(spec.ID) == nil {
-			successors = append(successors, spec.ID)
-		}
-	}
+	successors, unpartnered := s.pair(parts)
 	sets := map[sup.ChildID]bool{}
 	for _, ch := range s.Children {
-		if parts[ch] == "" || ch.then == terminate || parts[ch] == gone && (!ch.held() || ch.owed) {
+		if parts[ch] == "" || ch.then == terminate {
 			continue
 		}
-		ch.step = &step{urgent: ch.State != Running, subtree: subtrees[ch]}
-		if parts[ch] == gone && len(successors) > 0 {
-			ch.step.successor, successors = successors[0], successors[1:]
+		if parts[ch] == gone && !ch.holdsSlot() {
+			if ch.Started && !ch.owed {
+				ch.park(ch.rests())
+				delete(parts, ch)
+			}
+			continue
 		}
+		ch.step = &step{urgent: ch.State != Running, subtree: subtrees[ch], successor: successors[ch]}
+		ch.step.parks = parts[ch] == gone && ch.Started
+		ch.step.unpartnered = parts[ch] == gone && unpartnered[ch.Spec.ManifestID()]
 		if next := s.target(ch); next != nil && next.ReplicaOf != "" {
 			sets[next.ReplicaOf] = s.singly()
 		}
@@ -115,7 +119,11 @@ func (s *Sup) pace() (again bool) {
 			failing = append(failing, ch)
 		}
 	}
+	again = s.startUnpaired()
 	s.change.stepping = s.anyIn(stepQueued) || s.anyIn(stepActive) || s.anyIn(stepNested)
+	if !s.change.stepping {
+		s.removeParked()
+	}
 	for _, ch := range append(failing, running...) { // S53
 		switch awaited := ch.awaitedSiblings(); {
 		case !s.stepping() || !s.mayBegin(ch, active), slices.ContainsFunc(awaited, (*Child).mayRecover):
@@ -132,6 +140,8 @@ func (s *Sup) mayBegin(ch *Child, active int) bool {
 	switch {
 	case s.inOrder():
 		return !slices.ContainsFunc(s.Children, func(x *Child) bool { return x.halt || !x.rests() && x.State != Running })
+	case ch.then == keep:
+		return false
 	case ch.rests(), ch.State != Running && (ch.step.urgent || ch.turn != nil):
 		return true
 	case active >= max(1, len(s.Children)/4):
@@ -244,6 +254,7 @@ func (s *Sup) finishRollout(code sup.Code) {
 	s.change.finished = true
 	for _, ch := range s.Children {
 		if ch.in(stepNested) {
+			ch.own.removeParked()
 			ch.own.failRollout(code)
 			ch.own.finishRollout(code)
 		}

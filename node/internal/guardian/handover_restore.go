@@ -94,7 +94,7 @@ func (t *task) restoreProbes(p *savedProcess, gap int64) {
 	}
 	if p.Schedule != nil {
 		if t.starting() {
-			t.probes.schedule = t.readiness.newSchedule()
+			t.probes.schedule = t.newReadySchedule()
 		} else {
 			t.probes.schedule = newProbeSchedule(*t.program.Liveness, 0)
 		}

@@ -3,6 +3,7 @@
 package guardian
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -91,6 +92,21 @@ func (o *output) discard() {
 	if o.client != nil {
 		o.client.input.Close()
 	}
+}
+
+// setProbed tells the tail whether readiness probes are running. o may be nil.
+func (o *output) setProbed(probed bool) {
+	if o == nil {
+		return
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.tail.probed && !probed {
+		o.tail.probed = false
+		o.tail.add(nil)
+		o.tail.text = bytes.Clone(o.tail.text) // frees the longer buffer
+	}
+	o.tail.probed = probed
 }
 
 // waitTail drains the pipe of an exited command and returns its last output.

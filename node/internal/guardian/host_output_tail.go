@@ -3,6 +3,8 @@
 package guardian
 
 import (
+	"bytes"
+	"regexp"
 	"strings"
 
 	"github.com/supnode/supnode/fsm"
@@ -19,10 +21,21 @@ type outputTail struct {
 	// partial is the length of the start of text that may hold the rest of a secret, which the mask would not recognize.
 	partial int
 	mask    secret.Mask
+	// probed is set while readiness probes run. A command that logs each of them would push the cause of its failure
+	// out of the tail, which therefore is longer and omits the lines that keep repeating.
+	probed bool
 }
+
+const (
+	probedBytes = 256 << 10 // the length of a tail while it is probed
+	minRepeats  = 5         // the number of similar lines of which only the last is shown
+)
 
 func (t *outputTail) add(p []byte) {
 	keep := excerptBytes + t.mask.Longest()
+	if t.probed {
+		keep += probedBytes
+	}
 	if len(t.text)+len(p) > keep {
 		t.partial = t.mask.Longest()
 	}
@@ -44,10 +57,38 @@ func (t *outputTail) restore(saved []byte) {
 // excerpt returns the last lines, without secrets.
 func (t *outputTail) excerpt() string {
 	start := min(t.partial, t.mask.Longest(), len(t.text))
-	text := string(lastBytes(t.mask.From(t.text, start), excerptBytes))
+	masked := t.mask.From(t.text, start)
+	if t.probed { // after the masking, since a secret may have several lines
+		masked = withoutRepeats(masked)
+	}
+	text := string(lastBytes(masked, excerptBytes))
 	text = strings.ReplaceAll(strings.ToValidUTF8(text, "\uFFFD"), "\r\n", "\n")
 	lines := strings.Split(strings.TrimRight(text, "\r\n"), "\n")
 	return strings.Join(lines[max(0, len(lines)-excerptLines):], "\n")
+}
+
+// variablePart matches the words in which the lines about two requests differ, such as times and IDs.
+var variablePart = regexp.MustCompile(`[\w.:-]*\d[\w.:-]*`)
+
+// withoutRepeats keeps only the last of each kind of line that occurs at least minRepeats times.
+func withoutRepeats(text []byte) (kept []byte) {
+	var kinds []string
+	total := map[string]int{}
+	for line := range bytes.Lines(text) {
+		kind := string(variablePart.ReplaceAll(line, nil))
+		kinds = append(kinds, kind)
+		total[kind]++
+	}
+	seen := map[string]int{}
+	for line := range bytes.Lines(text) {
+		kind := kinds[0]
+		kinds = kinds[1:]
+		seen[kind]++
+		if total[kind] < minRepeats || seen[kind] == total[kind] {
+			kept = append(kept, line...)
+		}
+	}
+	return kept
 }
 
 // Write lets the tail collect the output of a probe directly.
@@ -59,6 +100,9 @@ func (t *outputTail) Write(p []byte) (int, error) {
 // masked returns the end of the output, without secrets. fsm.MaxWords, the limit of a command's last
 // words, counts bytes.
 func (t *outputTail) masked() string {
+	if t.probed && t.partial <= t.mask.Longest() { // otherwise a handover has left too little for an excerpt
+		return string(lastBytes([]byte(t.excerpt()), fsm.MaxWords))
+	}
 	text := t.mask.From(t.text, max(0, len(t.text)-fsm.MaxWords))
 	return string(lastBytes(text, fsm.MaxWords))
 }
@@ -72,7 +116,8 @@ func (t *outputTail) String() string {
 // lines returns the output without a truncated first line, unless that is the only one.
 func (t *outputTail) lines() string {
 	text := strings.ReplaceAll(strings.ToValidUTF8(t.masked(), "\uFFFD"), "\r\n", "\n")
-	if _, rest, more := strings.Cut(text, "\n"); len(t.text) >= fsm.MaxWords && more && rest != "" {
+	isCut := len(t.text) >= fsm.MaxWords && (!t.probed || len(text) >= fsm.MaxWords)
+	if _, rest, more := strings.Cut(text, "\n"); isCut && more && rest != "" {
 		text = rest
 	}
 	return strings.TrimRight(text, "\r\n")

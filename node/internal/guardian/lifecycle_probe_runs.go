@@ -32,6 +32,9 @@ func (r *Runner) beginProbe(t *task, schedule *probeSchedule) {
 	// The only schedule other than t.probes.schedule is the recheck, which repeats the readiness probe.
 	p := &probe{seq: schedule.seq, task: t, schedule: schedule, checksReadiness: t.starting() || schedule != t.probes.schedule}
 	schedule.probe = p
+	if t.starting() && schedule.failed >= minRepeats {
+		t.output.setProbed(true)
+	}
 	switch {
 	case schedule.spec.Command == nil:
 		r.runNetworkProbe(p)

@@ -22,7 +22,7 @@ func (r *Runner) awaitReady(t *task) {
 	case check.spec.After > 0:
 		r.startReadyTimer(t)
 	default:
-		t.probes.schedule = check.newSchedule()
+		t.probes.schedule = t.newReadySchedule()
 		r.advanceProbes(t)
 	}
 }
@@ -36,14 +36,15 @@ func (r *Runner) startReadyTimer(t *task) {
 	}
 }
 
-// passReadiness handles a readiness condition that holds. A command with a route must also listen.
+// passReadiness handles a readiness condition that holds. The command must also listen on its listenPorts.
 func (r *Runner) passReadiness(t *task) {
-	if !t.needsListenCheck() {
+	port := t.nextListenPort()
+	if port == 0 {
 		r.markReady(t)
 		return
 	}
 	r.stopProbes(t)
-	t.readiness.awaitsListen, t.readiness.spec = true, *t.program.listenProbe(t.spawn)
+	t.readiness.awaitsListen, t.readiness.spec = true, *portProbe(port)
 	r.awaitReady(t)
 }
 
@@ -51,6 +52,7 @@ func (r *Runner) passReadiness(t *task) {
 func (r *Runner) markReady(t *task) {
 	stopTimer(t.start.timer)
 	r.stopMeasuringWaits(t)
+	t.output.setProbed(false)
 	if t.readiness != nil {
 		r.stopProbes(t)
 		t.readiness.passed = true

@@ -5,6 +5,7 @@ package guardian
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -20,7 +21,7 @@ const trialTime = time.Second
 
 // readyCondition returns the command's readiness condition, or nil.
 func (p Program) readyCondition(spawn agent.Spawn) *sup.Ready {
-	if p.Ready == nil && spawn.Route != nil {
+	if p.Ready == nil && (spawn.Route != nil || !spawn.Trial) && len(p.listenPorts(spawn)) > 0 {
 		return p.listenProbe(spawn)
 	}
 	if p.Ready != nil || !spawn.Trial { // Trial marks a replacement that its rollout can still revert
@@ -33,10 +34,26 @@ func (p Program) readyCondition(spawn agent.Spawn) *sup.Ready {
 	return &sup.Ready{After: sup.Of(after)}
 }
 
-// listenProbe returns a probe that passes once the command listens on the port of its route. Its address
-// has the form ":PORT". A manifest's probe must name a host, so ownPort can tell the two apart.
-func (p Program) listenProbe(spawn agent.Spawn) *sup.Ready {
-	return &sup.Ready{TCP: fmt.Sprint(":", p.port(spawn.Route.Port)), Interval: sup.DefaultReadyInterval, Timeout: sup.DefaultProbeTimeout}
+// listenPorts returns the ports on which a command must listen to be ready, beginning with that of its route.
+func (p Program) listenPorts(spawn agent.Spawn) (ports []int) {
+	if spawn.Route != nil {
+		ports = append(ports, p.port(spawn.Route.Port))
+	}
+	for _, published := range spawn.ListenPorts {
+		if port := p.port(published); port != 0 && !slices.Contains(ports, port) {
+			ports = append(ports, port)
+		}
+	}
+	return ports
+}
+
+// listenProbe returns the portProbe for the first of the listenPorts, which must not be empty.
+func (p Program) listenProbe(spawn agent.Spawn) *sup.Ready { return portProbe(p.listenPorts(spawn)[0]) }
+
+// portProbe returns a probe that passes once the command listens on a port. Its address has the form ":PORT". A
+// manifest's probe must name a host, so ownPort can tell the two apart.
+func portProbe(port int) *sup.Ready {
+	return &sup.Ready{TCP: fmt.Sprint(":", port), Interval: sup.DefaultReadyInterval, Timeout: sup.DefaultProbeTimeout}
 }
 
 // ownPort returns the port of a probe that connects to the command itself, as its traffic does, or 0.
@@ -44,7 +61,7 @@ func (p Program) ownPort(tcp, http string) (port int) {
 	if strings.HasPrefix(http, "/") {
 		return p.port(0) // a URL without a host goes to the command's main port
 	} else if number, ok := strings.CutPrefix(tcp, ":"); ok {
-		port, _ = strconv.Atoi(number) // from listenProbe
+		port, _ = strconv.Atoi(number) // from portProbe
 	}
 	return port
 }

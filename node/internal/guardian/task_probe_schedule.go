@@ -26,7 +26,12 @@ type probeSchedule struct {
 	answered  bool          // a probe has succeeded
 
 	oneTimeout bool // a single timeout reaches the failure threshold
+	// longestTimeout, if set, makes each timeout lengthen the next one, up to this.
+	longestTimeout sup.Duration
 }
+
+// timeoutGrowth lets a probe that gets a fiftieth of a processor pass within the default init_timeout.
+const timeoutGrowth = 4
 
 func newProbeSchedule(spec sup.Liveness, now agent.Instant) *probeSchedule {
 	return &probeSchedule{spec: spec, due: now + int64(spec.InitialDelay)}
@@ -105,6 +110,9 @@ func (schedule *probeSchedule) expire(n uint64) {
 	}
 	schedule.abandoned = true
 	schedule.fail(noAnswer(schedule.spec.Timeout.Std()))
+	if timeout := &schedule.spec.Timeout; *timeout < schedule.longestTimeout {
+		*timeout = min(timeoutGrowth**timeout, schedule.longestTimeout)
+	}
 	if schedule.oneTimeout {
 		schedule.failed = max(schedule.failed, schedule.spec.Failures)
 	}

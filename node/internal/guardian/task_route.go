@@ -26,11 +26,19 @@ const (
 	routeRecheckTimeout sup.Duration = 30e9
 )
 
-// needsListenCheck reports whether a starting command has a route, and its readiness check does not show
-// that it listens on the route's port.
-func (t *task) needsListenCheck() bool {
-	r, check := t.spawn.Route, t.readiness
-	return r != nil && t.program.ownPort(check.spec.TCP, check.spec.HTTP) != t.program.port(r.Port)
+// nextListenPort returns the port on which a starting command must listen once its current check has passed, or 0.
+func (t *task) nextListenPort() int {
+	ports, check := t.program.listenPorts(t.spawn), t.readiness
+	shown := t.program.ownPort(check.spec.TCP, check.spec.HTTP)
+	if check.awaitsListen { // the ports are checked in order
+		ports = ports[slices.Index(ports, shown)+1:]
+	}
+	for _, port := range ports {
+		if port != shown {
+			return port
+		}
+	}
+	return 0
 }
 
 // newRecheck returns the repeated readiness check of a command, or nil.
@@ -77,9 +85,9 @@ func (t *task) expectsProxyHeader(port int) bool {
 	return slices.ContainsFunc(t.spawn.ProxyPorts, func(p int) bool { return t.program.port(p) == port })
 }
 
-// awaitedPort returns the port of a starting command's route if the start waits only for that, or else 0.
+// awaitedPort returns one of the listenPorts if the start waits only for that, or else 0.
 func (t *task) awaitedPort() int {
-	if t.spawn.Route == nil {
+	if t.spawn.Route == nil && len(t.spawn.ListenPorts) == 0 {
 		return 0
 	}
 	return t.program.ownPort(t.readiness.spec.TCP, "")
@@ -87,14 +95,19 @@ func (t *task) awaitedPort() int {
 
 // startLimit returns the limit of the condition that a start now waits for; see fsm.StartLimits.
 func (t *task) startLimit() int64 {
-	if t.awaitedPort() != 0 {
+	switch {
+	case t.awaitedPort() == 0:
+		return t.spawn.InitTimeout
+	case t.spawn.Route != nil:
 		return max(t.spawn.InitTimeout, t.spawn.Route.ListenTimeout)
 	}
-	return t.spawn.InitTimeout
+	return max(t.spawn.InitTimeout, t.spawn.ListenTimeout)
 }
 
 // staysUpUnready reports whether the start ends at its limit without a kill.
-func (t *task) staysUpUnready() bool { return t.awaitedPort() != 0 && t.spawn.Route.Proven }
+func (t *task) staysUpUnready() bool {
+	return t.awaitedPort() != 0 && t.spawn.Route != nil && t.spawn.Route.Proven
+}
 
 // limitAfterWaits returns startLimit for a start that has waited so long for a processor or a disk (S14b).
 func (t *task) limitAfterWaits(waited int64) int64 {

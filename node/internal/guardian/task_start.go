@@ -50,14 +50,14 @@ func (s *startState) advanceReport(runTime, interval time.Duration) (due bool) {
 }
 
 // readiness is the condition that completes a command's start. A start passes through up to three waits,
-// in this order: for Podman (launching), for the command's own condition, and for the port of its route
+// in this order: for Podman (launching), for the command's own condition, and for each of its listenPorts
 // (awaitsListen). Once passed is set, it stays set; later failures are a matter for recheck.
 type readiness struct {
 	spec         sup.Ready           // the condition of the current wait
 	probeSpawn   wire.Spawn          // its probe, if that is a command
 	timer        *time.Timer         // for ready.after
 	launching    bool                // Podman has not started the container yet
-	awaitsListen bool                // its own condition has held, and spec is now a listenProbe
+	awaitsListen bool                // its own condition has held, and spec is now a portProbe
 	passed       bool                // the command is ready
 	prior        []sockdiag.Listener // see priorListeners
 	conflict     error               // describes a prior listener; guarded by the lock of task.ports
@@ -73,6 +73,16 @@ func (check *readiness) newSchedule() *probeSchedule {
 	return newProbeSchedule(sup.Liveness{Command: check.spec.Command, TCP: check.spec.TCP,
 		HTTP: check.spec.HTTP, Headers: check.spec.Headers,
 		Interval: check.spec.Interval, Timeout: check.spec.Timeout, Failures: math.MaxInt}, boottime.Now())
+}
+
+// newReadySchedule returns the schedule of the readiness probe. If the start may wait for a processor (S14b), so may a
+// probe that runs a command. It is too short-lived to be sampled, so its timeout grows instead.
+func (t *task) newReadySchedule() *probeSchedule {
+	schedule := t.readiness.newSchedule()
+	if t.spawn.MaxInitTimeout > 0 && schedule.spec.Command != nil {
+		schedule.longestTimeout = sup.Duration(t.spawn.InitTimeout)
+	}
+	return schedule
 }
 
 func (check *readiness) close() {

@@ -293,7 +293,12 @@ func (m *Machine) sendOrdersTo(v *member) {
 				Secrets:        secrets, ExpandSecrets: len(secrets) > 0 && feature.ExpandedSecrets.In(m.st.Version()),
 				Trial: c.Swap != nil && !m.st.Supervisor(c.Key.Supervisor).Spec.Strategy.InOrder(), // a group is down meanwhile
 			})
-			size += sizeOf(&f.Spawns[len(f.Spawns)-1])
+			spawn := &f.Spawns[len(f.Spawns)-1]
+			spawn.ListenPorts = m.st.AwaitedPorts(c)
+			if len(spawn.ListenPorts) > 0 {
+				spawn.ListenTimeout = int64(limits.Listen)
+			}
+			size += sizeOf(spawn)
 		}
 		o.sentAt = m.now
 		v.sentOrders = append(v.sentOrders, o)

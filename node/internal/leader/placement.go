@@ -25,6 +25,7 @@ type entryPlan struct {
 	countsByTag map[sup.Name]map[string]int      // each supervisor's children, by the value of its spread tag
 
 	firstChildren map[sup.Name]sup.ChildID // see startsFirst
+	share         int                      // see hasRoomForFirst; 0 until it is computed
 }
 
 // class identifies children that have the same eligible nodes (S28).
@@ -135,8 +136,8 @@ func (w *entryPlan) choose(t target, eligible []sup.Candidate) (sup.NodeName, bo
 	if t.spread != "" && !namesEligibleNode(t.sel, eligible) {
 		eligible = w.spread(t, eligible)
 	}
-	if set := setOf(t.child); set.Child != "" && t.sel.Spreads() {
-		eligible = w.withReplicas(set, eligible)
+	if t.sel.Spreads() {
+		eligible = w.withReplicas(t.child, eligible)
 	}
 	cursor, ok := m.placer.cursors[t.child.Key.Supervisor]
 	if !ok {

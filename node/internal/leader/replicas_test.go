@@ -101,6 +101,23 @@ func TestSpreadSurvivesRestartAndRebalance(t *testing.T) {
 	}
 }
 
+func TestSpreadKeepsPeersApart(t *testing.T) {
+	w := commanders(t)
+	w.startSet(3, sup.OnNode("n1"))
+	cmd := start("store", sup.SpreadReplicas, "m1", "m2", "m3")
+	for i := range cmd.StartSupervisor.Spec.Children {
+		c := &cmd.StartSupervisor.Spec.Children[i]
+		c.Behavior, c.Args = sup.ExecBehavior, sup.Args(sup.ExecArgs{Command: "etcd", Volumes: []string{string(c.ID)}})
+	}
+	w.ask(cmd)
+	w.settle()
+	nodes := map[sup.NodeName]bool{}
+	for _, id := range []string{"m1", "m2", "m3"} {
+		nodes[w.node(key("store", id))] = true
+	}
+	w.want(len(nodes) == 3, "the members are on %v, want three nodes", nodes)
+}
+
 func TestColdStartWaitsForKnownNodes(t *testing.T) {
 	for _, want := range []map[sup.NodeName]int{{"n1": 2, "n2": 2, "n3": 2}, {"n1": 3, "n2": 3}} {
 		w := commanders(t)

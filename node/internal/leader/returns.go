@@ -90,7 +90,8 @@ func (w *entryPlan) waitsForReturns(t target, from *choice) bool {
 	if len(from.eligible) == 0 {
 		waits = c.Swap != nil || c.Part == fsm.PartStarts // a report would revert its update
 	} else {
-		waits = from.onlyReturned && !namesEligibleNode(t.sel, from.eligible) && !w.startsFirst(c)
+		mayWait := from.onlyReturned && !namesEligibleNode(t.sel, from.eligible)
+		waits = mayWait && !(w.startsFirst(c) && w.hasRoomForFirst(from.eligible))
 	}
 	if waits && m.returns.isActive(m.now) { // awaitsNodes sets the timer of a cold start
 		m.placer.rescanAt = min(m.placer.rescanAt, m.returns.until)
@@ -103,6 +104,23 @@ func (w *entryPlan) waitsForReturns(t target, from *choice) bool {
 func (m *Machine) allReturned(candidates []sup.Candidate) bool {
 	stayed := func(c sup.Candidate) bool { return !m.returns.returned[c.Name] }
 	return m.now < m.returns.until+m.st.Lease().H && !slices.ContainsFunc(candidates, stayed)
+}
+
+// hasRoomForFirst reports whether a candidate has less than its share of the children that the returning nodes are to
+// run. Otherwise the first node would get all apps that have only one child.
+func (w *entryPlan) hasRoomForFirst(candidates []sup.Candidate) bool {
+	if w.share == 0 {
+		st, r, children := w.m.st, &w.m.returns, 0
+		for range st.Wanting() {
+			children++
+		}
+		for n := range r.returned { // any order: a sum
+			children += st.CountOn(n)
+		}
+		nodes := max(len(r.returned)+len(r.awaited), 1)
+		w.share = max((children+nodes-1)/nodes, 1)
+	}
+	return slices.ContainsFunc(candidates, func(c sup.Candidate) bool { return c.Children < w.share })
 }
 
 // startsFirst reports whether c is the first replica of its set, or the first child of its supervisor. Those do not

@@ -127,6 +127,23 @@ func TestS59aFirstAndPinnedChildrenDoNotWait(t *testing.T) {
 	}
 }
 
+func TestS59aFirstNodeGetsOnlyItsShareOfSmallApps(t *testing.T) {
+	w := newWorld(t)
+	w.lead()
+	w.join("n1")
+	w.join("n2")
+	for _, app := range []string{"a", "b", "c", "d", "e", "f"} {
+		w.ask(start(sup.Name(app), sup.LeastLoaded, "web"))
+	}
+	w.settle()
+	w.running()
+	w.lose("n1", "n2")
+	w.join("n1")
+	w.want(w.st.CountOn("n1") == 3, "while n2 is awaited, n1 has %d of 6 apps, want 3", w.st.CountOn("n1"))
+	w.join("n2")
+	w.want(w.st.CountOn("n2") == 3, "n2 has %d of 6 apps after its return, want 3", w.st.CountOn("n2"))
+}
+
 // The old version of a child that is pinned to n2 has stopped, and the new one has no node yet.
 func TestUpdateIsNotRevertedWhileItsNodeIsAwaited(t *testing.T) {
 	for name, outage := range map[string]func(*Config){

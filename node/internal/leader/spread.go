@@ -12,11 +12,15 @@ func setOf(c *fsm.Child) sup.Key {
 	return sup.Key{Supervisor: c.Key.Supervisor, Child: c.Spec.ReplicaOf}
 }
 
-// withReplicas returns the candidates with the number of replicas of a set that each has or is
+// withReplicas returns the candidates with the number of replicas or peers of a child that each has or is
 // about to get.
-func (w *entryPlan) withReplicas(set sup.Key, eligible []sup.Candidate) []sup.Candidate {
+func (w *entryPlan) withReplicas(child *fsm.Child, eligible []sup.Candidate) []sup.Candidate {
+	set := fsm.SpreadGroup(child)
+	if set.Child == "" {
+		return eligible
+	}
 	if w.replicas[set] == nil {
-		counts := w.m.st.ReplicasByNode(set)
+		counts := w.m.st.GroupByNode(child)
 		for _, p := range append(slices.Clip(w.m.proposals.open), w.proposal) {
 			for _, placed := range p.replicas[set] {
 				if c := w.m.st.Child(placed.Key); c == nil || c.Node != placed.Node { // not applied yet
@@ -38,8 +42,11 @@ func (w *entryPlan) withReplicas(set sup.Key, eligible []sup.Candidate) []sup.Ca
 
 // countReplica records a placement for withReplicas.
 func (w *entryPlan) countReplica(t target, placed fsm.Placement) {
-	set := setOf(t.child)
-	if set.Child == "" || !t.sel.Spreads() {
+	if !t.sel.Spreads() && t.child.Spec.ReplicaOf != "" { // a peer counts even if it is pinned
+		return
+	}
+	set := fsm.SpreadGroup(t.child)
+	if set.Child == "" {
 		return
 	}
 	if w.proposal.replicas == nil {

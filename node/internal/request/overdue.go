@@ -26,6 +26,11 @@ type HangDetector struct {
 // Overdue returns a stop_pending problem if cmd waits for a child that hangs while stopping (S14)
 // or in a canceled init (S14a).
 func (d *HangDetector) Overdue(s *fsm.State, cmd fsm.Command, now time.Time) *sup.Problem {
+	if cmd.ApplyManifest != nil || cmd.Rollback != nil || cmd.RollingRestart != nil {
+		if p := s.PeerProblem(cmd.Concerns().Supervisor); p != nil {
+			return p
+		}
+	}
 	c := blockingChild(s, cmd)
 	if c != nil && (c.Phase == fsm.Stopping || cmd.ApplyManifest != nil || cmd.Rollback != nil || cmd.RollingRestart != nil) {
 		if p := waitsForNode(s, c); p != nil {

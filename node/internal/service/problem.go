@@ -76,7 +76,20 @@ func LostNodeCommands(state *fsm.State, name sup.NodeName) string {
 	if _, unsaved := volumesByBackup(state, name); len(unsaved) > 0 {
 		replace += fmt.Sprintf("; keep the old disk, which has the only copy of volumes without a backup, such as %s", unsaved[0])
 	}
-	return strings.Join(append(evacuationCommands(state, name), replace), ", then ") + "; see docs/operating/recovery.md"
+	return strings.Join(append(evacuationCommands(state, name), replace), ", then ") + rejoinAdvice(state, name) + "; see docs/operating/recovery.md"
+}
+
+// RejoinAdvice follows the advice to restore or keep the volume of a peer. A replicated service would reject the old
+// data, or lose writes that the member has acknowledged since.
+const RejoinAdvice = "a member of a replicated service rejoins empty instead of being restored (docs/guides/replicated.md)"
+
+func rejoinAdvice(state *fsm.State, node sup.NodeName) string {
+	for _, v := range state.Volumes("") {
+		if v.Node == node && v.Copy != "" && state.IsPeerVolume(v.Key) {
+			return fmt.Sprintf("; as for %s, %s", v.Key, RejoinAdvice)
+		}
+	}
+	return ""
 }
 
 func isServer(state *fsm.State, name sup.NodeName) bool {
@@ -110,7 +123,7 @@ func RemovalCommands(state *fsm.State, name sup.NodeName) string {
 	} else {
 		steps = append(steps, fmt.Sprintf("`supnode nodes rm %s`", name))
 	}
-	return strings.Join(steps, ", then ")
+	return strings.Join(steps, ", then ") + rejoinAdvice(state, name)
 }
 
 // volumesByBackup divides the volumes of a node into those with a backup and those without.

@@ -208,7 +208,8 @@ func TestContainerKeepsItsHostName(t *testing.T) {
 	dirs, _ := filepath.Glob(filepath.Join(h.Node("n1").Volumes(), "n1/shop/b/*"))
 	s.Must(replaceStoredHostname(dirs, "host", "former-host"))
 	h.Run(`for id in private host; do supnode stop shop/$id; done; supnode volumes move shop/a n2; supnode volumes move shop/b n2
-		sed -i 's/sleep 1000/sleep 2000/' shop.yaml; supnode apply --watch 0 shop.yaml`)
+		sed -i 's/sleep 1000/sleep 2000/' shop.yaml; supnode apply --watch 0 shop.yaml
+		for id in private host; do supnode restart shop/$id; done`)
 	if got, want := names(), strings.Replace(first, "\n"+own+"\n", "\nformer-host\n", 1); got != want {
 		t.Errorf("after a move and a deploy the names are %q, want %q", got, want)
 	}

@@ -34,9 +34,10 @@ before=$(runs)
 supnode restart blog/announce
 await '[ "$(runs)" -gt $before ]'
 
-# A stopped child stays down until a deploy changes it.
+# A stopped child stays down, even if a deploy changes it.
 supnode stop shop/web
 supnode apply --watch 0 shop.yaml
 supnode ps shop/web.1 | has stopped
-sed 's/port: 8000/port: 8010/' shop.yaml | supnode apply --watch 0 -
-supnode ps shop/web.1 | has running
+sed 's/port: 8000/port: 8010/' shop.yaml | supnode apply --watch 0 - 2>&1 | has 'supnode restart shop/web.1'
+supnode ps shop/web.1 | has stopped
+supnode restart shop/web.1

@@ -1,0 +1,134 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/supnode/supnode/internal/format/feature"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// These invariants judge a rolling update by its effects, without regard to how Apply has paired its children.
+var _ = addFeature(combinedFeature{
+	actions:   []action{{3, (*scenario).reshapeApp}},
+	invariant: deploysKeepAVersion,
+})
+
+// reshapeApp adds a child in the same apply in which another gets a new ID or count.
+func (g *scenario) reshapeApp() *Command {
+	next := g.file.Clone()
+	if s, c := g.position(&next); c != nil && c.ID != "" {
+		c.ID, c.Count = oneOf(g, c.ID, oneOf(g, scenarioIDs...)), oneOf(g, nil, new(2), new(3))
+		s.Children = slices.Insert(s.Children, g.rng.IntN(len(s.Children)+1), g.worker(oneOf(g, scenarioIDs...)))
+		if len(next.WithDefaults().Validate()) == 0 {
+			g.file = next
+		}
+	}
+	return g.applyApp()
+}
+
+// deploy is a rolling update in progress.
+type deploy struct {
+	id      uint64
+	removed []*Child         // the permanent children that ran when it began, and that its manifest omits
+	next    []sup.ChildSpec  // its manifest
+	before  map[sup.Key]bool // the children that existed when it began
+}
+
+// areRelated reports whether a new child may be the successor of a removed one (S49).
+func areRelated(old, next *sup.ChildSpec) bool {
+	traits := func(c *sup.ChildSpec) []string {
+		return slices.Concat(entranceOf(appName, c), claimsOf(appName, c), []string{programOf(c), string(c.ManifestID())})
+	}
+	return slices.ContainsFunc(traits(old), func(trait string) bool { return slices.Contains(traits(next), trait) })
+}
+
+func deploysKeepAVersion(g *scenario, e Entry) func(Applied) {
+	if !g.s.has(feature.SafeDeploys) {
+		return nil
+	}
+	before := g.slots(anyChild)
+	for i, c := range before {
+		before[i] = new(*c)
+		before[i].Spec = g.s.specWithNames(c)
+	}
+	return func(Applied) {
+		for sv := range g.s.supervisors.All() {
+			n, rec := sv.record.Name, sv.record
+			if d := g.deploys[n]; d != nil {
+				d.forgetTerminated(e)
+				if rec.rolling() && rec.Rollout.ID == d.id {
+					d.checkSingletons(g, sv)
+					if !rec.Rollout.Stepping && !rec.Rollout.Halted { // all turns have succeeded (S50a)
+						d.removed = nil
+					}
+					continue
+				}
+				delete(g.deploys, n)
+				// The stop of a supervisor removes the children that have stopped (S50a).
+				if rec.Rollout != nil && rec.Rollout.ID == d.id && rec.Status == sup.StatusRunning && rec.Op == nil {
+					d.checkOutcome(g, sv)
+				}
+			}
+			if sv.rollsOutManifest() && rec.rolling() && rec.Rollout.ID == g.s.index && rec.Op.Scaled == nil {
+				g.deploys[n] = newDeploy(sv, before)
+			}
+		}
+	}
+}
+
+func newDeploy(sv *supervisor, before []*Child) *deploy {
+	d := &deploy{id: sv.record.Rollout.ID, next: sv.record.Op.Next.Children, before: map[sup.Key]bool{}}
+	for _, c := range before {
+		d.before[c.Key] = true
+		now := sv.children.Get(c.Key.Child)
+		isService := c.Phase == Running && c.Spec.Restart == sup.Permanent && !c.Spec.PerNode && !c.Spec.OneOff && !c.OnDemand
+		if c.Key.Supervisor == sv.record.Name && isService && now != nil && now.Step != nil && !sv.nextDeclares(c.Key.Child) {
+			d.removed = append(d.removed, c)
+		}
+	}
+	return d
+}
+
+// forgetTerminated leaves out the children that a request has removed (live-change.md, Concurrent operations). Its
+// target may be the heir of any of them.
+func (d *deploy) forgetTerminated(e Entry) {
+	if slices.ContainsFunc(e.Commands, func(c Command) bool { return c.TerminateChild != nil || c.StopSupervisor != nil }) {
+		d.removed = nil
+	}
+}
+
+// checkSingletons checks that a removed child without a possible successor never runs beside a new child without
+// a possible predecessor (S49).
+func (d *deploy) checkSingletons(g *scenario, sv *supervisor) {
+	for _, old := range d.removed {
+		hasSuccessor := slices.ContainsFunc(d.next, func(next sup.ChildSpec) bool { return areRelated(old.Spec, &next) })
+		if c := g.s.Child(old.Key); hasSuccessor || c == nil || c.Phase == Unplaced {
+			continue
+		}
+		for c := range sv.children.All() {
+			isHeir := c.Swap != nil || c.Step != nil && c.Step.Previous != nil
+			isUnpaired := !d.before[c.Key] && !isHeir && c.Spec.ReplicaOf == "" && c.inStep(stepActive)
+			if isUnpaired && c.Phase != Unplaced {
+				g.Fatalf("%s has started, although the removed %s has not stopped", c.Key, old.Key)
+			}
+		}
+	}
+}
+
+// checkOutcome checks that a failed apply has left each removed child, or a possible successor of it (S50, S50a).
+func (d *deploy) checkOutcome(g *scenario, sv *supervisor) {
+	if r := sv.record.Rollout; r.Status == sup.RolloutSucceeded || r.Adopted {
+		return
+	}
+	for _, old := range d.removed {
+		// A successor that is not permanent is removed when it exits (S3).
+		survives := slices.ContainsFunc(d.next, func(next sup.ChildSpec) bool { return next.Restart == sup.Temporary && areRelated(old.Spec, &next) })
+		for c := range sv.children.All() {
+			isChanged := !d.before[c.Key] || len(claimsOf(appName, c.Spec)) > 0
+			survives = survives || c.Key == old.Key || isChanged && areRelated(old.Spec, c.Spec)
+		}
+		if !survives {
+			g.Fatalf("the failed apply has left neither %s nor a successor", old.Key)
+		}
+	}
+}

@@ -1,0 +1,132 @@
+package fsm
+
+import (
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// A removed child without an heir is parked: it stops in its turn, but keeps its record until the steps have
+// succeeded (finishSteps). If the apply fails, it returns (S50a). Meanwhile it holds no names, belongs to no
+// replica set, and is nobody's dependency.
+
+// park sets aside an unplaced child that the apply removes. wasDown keeps it down if it returns.
+func (tx *txn) park(sv *supervisor, c *Child, wasDown bool) {
+	c = tx.answerStartWaiters(sv, tx.cancelStart(sv, c), tx.removedByApply(c.Key))
+	c = tx.setTurn(sv, c, nil)
+	c = tx.editSlot(sv, tx.storeSpec(sv, c, tx.specWithNames(c)))
+	tx.releaseNames(sv, c)
+	sv.replicas.remove(c)
+	c.Step, c.Parked = nil, parkedRunning
+	if wasDown {
+		c.Parked = parkedDown
+	}
+	sv.replicas.add(c)
+}
+
+// findHandovers returns the claims of removed children that the apply gives to other children.
+func (s *State) findHandovers(sv *supervisor, parts map[sup.ChildID]Part) (handovers []Handover) {
+	n, released := sv.record.Name, map[string]bool{}
+	for c := range sv.children.All() {
+		if parts[c.Key.Child] != partGone {
+			continue
+		}
+		for _, claim := range claimsOf(n, s.specWithNames(c)) {
+			released[claim] = true
+		}
+	}
+	specs := sv.targetSpecs()
+	for i := 0; i < len(specs) && len(released) > 0; i++ {
+		for _, claim := range claimsOf(n, &specs[i]) {
+			if released[claim] && !s.hasClaim(sv.children.Get(specs[i].ID), claim) {
+				handovers = append(handovers, Handover{Claim: claim, To: specs[i].ID})
+			}
+		}
+	}
+	return handovers
+}
+
+// hasClaim reports whether c, which may be nil, has a port, name or volume now.
+func (s *State) hasClaim(c *Child, claim string) bool {
+	return c != nil && slices.Contains(claimsOf(c.Key.Supervisor, s.specWithNames(c)), claim)
+}
+
+// undoUnpaired begins to remove the unpaired new children of a failed apply, since they may be doing the work of
+// the parked ones. It reports whether the apply has to wait for that.
+func (tx *txn) undoUnpaired(sv *supervisor) bool {
+	if sv.record.Op.Undoing {
+		return false
+	}
+	for _, c := range sv.unpairedToUndo() {
+		tx.editOp(sv).Undoing = true
+		tx.awaitStartInApply(sv, c)
+		c = sv.children.Get(c.Key.Child)
+		if c.Phase == Unplaced {
+			tx.restoreChild(sv, c, nil, sv.record.Op.Problem)
+		} else {
+			tx.stopSlot(sv, c, whyChange) // startReplacement removes it after its exit
+		}
+	}
+	return sv.record.Op.Left > 0
+}
+
+// unpairedToUndo returns the unpaired new children that must go before the parked ones return. Those that a
+// remaining child names in after stay.
+func (sv *supervisor) unpairedToUndo() (undo []*Child) {
+	op := sv.record.Op
+	returns := func(c *Child) bool { return c.Parked == parkedRunning }
+	if len(op.Unpaired) == 0 || !slices.ContainsFunc(sv.parkedChildren(), returns) {
+		return nil
+	}
+	goes := map[sup.ChildID]bool{}
+	for _, id := range op.Unpaired {
+		goes[id] = true
+	}
+	added := map[sup.ChildID]bool{}
+	for _, id := range addedChildren(op.Changes) {
+		added[id] = true
+	}
+	isNew := func(c *Child) bool { return added[c.Key.Child] && goes[c.Spec.ManifestID()] }
+	for again := true; again; { // a dependency that stays keeps its own dependencies
+		again = false
+		for c := range sv.children.All() {
+			for _, id := range c.Spec.After {
+				if goes[id] && c.Parked == notParked && !isNew(c) {
+					goes[id], again = false, true
+				}
+			}
+		}
+	}
+	for c := range sv.children.All() {
+		if isNew(c) && !c.isDown() && !c.stopsWithoutRestart() {
+			undo = append(undo, c)
+		}
+	}
+	return undo
+}
+
+// returnParked brings back the parked children at the end of a failed apply. A child is removed instead if it
+// would run beside one that may have taken over its work.
+func (tx *txn) returnParked(sv *supervisor) {
+	undoIsUnfinished := len(sv.unpairedToUndo()) > 0 // a newer apply has ended the wait for a lost node
+	for _, c := range sv.parkedChildren() {
+		claims := claimsOf(sv.record.Name, c.Spec)
+		isHandedOver := slices.ContainsFunc(sv.record.Op.Handovers, func(h Handover) bool {
+			return slices.Contains(claims, h.Claim) && tx.hasClaim(sv.children.Get(h.To), h.Claim)
+		})
+		if isHandedOver || undoIsUnfinished {
+			tx.dropParked(sv, c)
+			continue
+		}
+		c = tx.editSlot(sv, c)
+		starts := c.Parked == parkedRunning && !c.Halted
+		sv.replicas.remove(c)
+		c.Parked = notParked
+		sv.replicas.add(c)
+		tx.assignNames(sv.record.Name, *c.ownSpec())
+		if starts {
+			c.waiveFirstStart() // a failed first start would remove it for good
+			tx.queueRestart(sv, c)
+		}
+	}
+}

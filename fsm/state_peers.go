@@ -1,0 +1,120 @@
+package fsm
+
+import (
+	"cmp"
+	"iter"
+	"path"
+	"slices"
+
+	"github.com/supnode/supnode/internal/format/feature"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// A service that replicates itself, such as etcd, is declared as separate children, because replicas cannot
+// have volumes. Nothing in a manifest says that they belong together. Children of one tree are therefore peers
+// if they run the same program on separate volumes (S52a).
+
+// programOf identifies what a child runs, whatever its version: the repository of its image, the file name of
+// its command, or its Go behavior. All sub-supervisors have the same.
+func programOf(c *sup.ChildSpec) string {
+	switch {
+	case c.Supervisor != nil:
+		return "supervisor"
+	case c.Behavior != sup.ExecBehavior || len(c.Args) == 0:
+		return "behavior " + c.Behavior
+	}
+	command, _ := sup.ParseExecArgs(c.Args) // an invalid command does not start
+	if command.Image == "" {
+		return "command " + path.Base(command.Command)
+	}
+	repository, _, _ := command.Image.Split()
+	return "image " + cmp.Or(repository, string(command.Image)) // an uploaded image has only its digest
+}
+
+// formerProgram is the program that c had before the rollout in progress.
+func (c *Child) formerProgram() string {
+	if c.Step != nil && c.Step.Previous != nil {
+		return programOf(c.Step.Previous.Old)
+	}
+	return programOf(c.Spec)
+}
+
+// mayHavePeers reports whether c is a lasting service with a named volume.
+func (c *Child) mayHavePeers() bool {
+	if !c.Stateful || c.Parked != notParked {
+		return false
+	}
+	return c.Schedule == nil && !c.Spec.OneOff && !c.hasCompleted() && !c.Spec.IsJob()
+}
+
+// statefulServices yields the children below sv that may have peers. sv may be nil.
+func (s *State) statefulServices(sv *supervisor) iter.Seq[*Child] {
+	return func(yield func(*Child) bool) { s.visitStatefulServices(sv, yield) }
+}
+
+func (s *State) visitStatefulServices(sv *supervisor, visit func(*Child) bool) bool {
+	if sv == nil {
+		return true
+	}
+	for c := range sv.children.All() {
+		if c.IsSupervisor() && c.Phase != Unplaced && !s.visitStatefulServices(s.subtree(c), visit) {
+			return false
+		}
+		if c.mayHavePeers() && !visit(c) {
+			return false
+		}
+	}
+	return true
+}
+
+// arePeers reports whether two children with named volumes run the same program and share no volume.
+func arePeers(a, b *Child) bool {
+	if a.Key == b.Key || programOf(a.Spec) != programOf(b.Spec) && a.formerProgram() != b.formerProgram() {
+		return false
+	}
+	others := volumeNames(b.Spec)
+	return !slices.ContainsFunc(volumeNames(a.Spec), func(name sup.ChildID) bool { return slices.Contains(others, name) })
+}
+
+func volumeNames(c *sup.ChildSpec) (names []sup.ChildID) {
+	for _, m := range c.Mounts() {
+		if m.Volume != "" {
+			names = append(names, m.Volume)
+		}
+	}
+	return names
+}
+
+// downPeer returns a peer that must serve before c may stop, or nil. That takes three peers, since two have no
+// majority to keep. Peers on the other nodes in unresponsive, which may be nil, count as down.
+func (s *State) downPeer(c *Child, unresponsive *Unresponsive) *Child {
+	if !c.mayHavePeers() || !s.serves(c) || s.Supervisor(c.Key.Supervisor).Spec.Strategy.InOrder() {
+		return nil
+	}
+	services := s.statefulServices(s.supervisors.Get(topLevel(c.Key.Supervisor)))
+	for down := range services {
+		serves := s.serves(down) && (down.Node == c.Node || !unresponsive.has(down.Node))
+		// How many may be in their turns together is for max_parallel to say.
+		inPlannedTurn := down.inStep(stepActive) && !down.Step.beganOutOfService() && !s.unreachable(down)
+		if serves || inPlannedTurn || !arePeers(c, down) {
+			continue
+		}
+		for third := range services {
+			if arePeers(third, c) && arePeers(third, down) && s.has(feature.SafeDeploys) {
+				return down
+			}
+		}
+	}
+	return nil
+}
+
+// IsPeerVolume reports whether a volume belongs to one of three or more peers.
+func (s *State) IsPeerVolume(k sup.Key) bool {
+	services := slices.Collect(s.statefulServices(s.supervisors.Get(k.Supervisor)))
+	i := slices.IndexFunc(services, func(c *Child) bool { return slices.Contains(volumeNames(c.Spec), k.Child) })
+	if i < 0 {
+		return false
+	}
+	user := services[i]
+	return len(slices.DeleteFunc(services, func(c *Child) bool { return !arePeers(user, c) })) >= 2
+}
