@@ -38,11 +38,7 @@ func main() {
 	$(example 'SetMailbox')
 	behaviors := actor.NewRegistry()
 	behaviors.Register(worker)
-	selectors := supervisor.NewSelectors()
-	selectors.Register("prefer-ssd", func(nodes []supervisor.SelectorNode, _ supervisor.SelectorChild) (supervisor.NodeName, error) {
-		return nodes[0].Name, nil
-	})
-	supnode.MainWith(supnode.Program{Behaviors: behaviors, Selectors: selectors, Beside: run})
+	supnode.MainWith(supnode.Program{Behaviors: behaviors, Beside: run})
 }
 
 func run(ctx context.Context, n *node.Node) error {

@@ -14,7 +14,7 @@ ssh root@10.0.0.1 "set -e; $(declare -f block); block"
 ## On that host, recover the data
 echo yes | ssh root@10.0.0.1 "set -e; $(declare -f block); block" > disks/recover.log 2>&1
 on 1 systemctl start supnode
-## Set up new hosts
+## Make new hosts servers
 block > disks/init.log 2>&1
 ## Turn them on again
 echo yes | block > disks/restore.log 2>&1
