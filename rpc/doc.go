@@ -21,4 +21,21 @@
 //	p.Handle("query", func(ctx context.Context, from sup.NodeName, body []byte) (any, error) { … })
 //	layer, err := rpc.ServeRaft(p, peers) // a raft.StreamLayer whose addresses identify servers
 //	defer p.Close()
+//
+// # Slow handshakes
+//
+// Rule A10: An agent without a lease backs off from a server whose TLS handshakes are slow, because
+// many such agents could keep small servers from electing a leader. A handshake is slow if it takes 50
+// ms longer than a round trip.
+//
+//   - The agent begins no dial to that server while a slow handshake is under way, nor in the pause
+//     after it. The pause is 500 ms at first, and doubles with each slow handshake up to 8 s. Jitter
+//     shortens it by up to half. A quick handshake ends the backoff.
+//   - A handshake that times out adds no pause, so agents return at once to a server that was
+//     suspended. Each address and each relay of a server has its own backoff, so a path that drops
+//     data does not block the others.
+//   - Servers and nodes with a lease never back off. Neither do the connections that carry the traffic
+//     of commands.
+//   - A server skips the handshake of a client that has already closed its connection, as most have
+//     after a pause of the server.
 package rpc

@@ -32,4 +32,7 @@ func TestManualStaysShort(t *testing.T) {
 	if users > 55_000 || examples*100 < users*15 {
 		t.Errorf("the users' pages have %d words, %d of them in examples; want at most 55,000, and 15%% in examples", users, examples)
 	}
+	if contributors > 25_000 {
+		t.Errorf("the contributors' pages have %d words, want at most 25,000", contributors)
+	}
 }

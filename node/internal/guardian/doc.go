@@ -125,4 +125,154 @@
 //	checkFence      runner_lease.go     kills the guardian if exits are still unconfirmed
 //	onGuardianExit  loop_relaunch.go    kills every process with the node's mark
 //	onSwept         loop_relaunch.go    reports GuardianLost and the exits, and schedules a new guardian
+//
+// # Stops and daemons
+//
+//   - A process ignores the signal, starts after it, or has left the process group. The stop does not
+//     wait for it, and kills it once the others have exited. A shell's background jobs ignore SIGINT
+//     and SIGQUIT.
+//   - A process handles the signal but keeps running, such as a server that only closes its port. The
+//     stop takes the whole shutdown_timeout, and the replacement waits.
+//
+// If a stop kills other processes than the main one, the command that asked for it warns that it
+// "killed leftover processes", and names them. The names are also in "supnode show shop/cache" and in
+// the node's log.
+//
+// The warning omits the workers of a pool, which are processes with the name of the main process, such
+// as the workers of nginx. The Python processes of a Python program count as workers too, but the
+// subshells of a shell do not. Besides the processes that it has waited for, a stop examines only 15,
+// and needs a recent kernel for that.
+//
+// All descendants die with the command, even if they call setsid or change user. An orphan that
+// changes its file lock limit ("ulimit -x") and its timer slack, by which supnode recognizes it, is
+// killed when any older command exits. The protocol lists the cases in which a process can survive.
+//
+// Without CAP_SYS_PTRACE, supnode cannot see the sockets of a program with file capabilities. To
+// forward a connection, it then assumes that the program owns its user's listeners that no visible
+// process holds.
+//
+// apply warns about the clients of other daemons that it recognizes, such as "docker run" and
+// systemd-run. Processes under su or "podman run" die with the command, but escape its limits.
+//
+// # Limits and the memory reserve
+//
+// When memory runs out, the kernel kills commands before the node, because they get an oom_score_adj
+// of 500 and must leave it a reserve. On a host with swap, a command with limits.memory is bounded
+// only by that limit. Commands inherit supnode's ulimit values.
+//
+// open_files sets "ulimit -n", up to supnode's hard limit. Unless supnode is root, it disables the
+// program's setuid bit, and with user it needs CAP_SYS_RESOURCE.
+//
+// A command with limits may create cgroups below its own, but command probes then fail while it
+// enables controllers for them. Where a delegated cgroup is available, a command with a named volume
+// gets its own cgroup even without limits, so that a backup can pause it. The other commands share one
+// cgroup, and must not freeze it.
+//
+// With a delegated cgroup v2, the node keeps exec.memory_reserve of the available memory free. It sets
+// memory.max, the cap, on a cgroup that holds its commands. The reserve takes at most a quarter of the
+// memory that is left for commands.
+//
+//   - The cap follows the memory that other programs use, but never falls below what the commands have
+//     needed within the last day. Free huge pages count as room where the kernel charges them to
+//     cgroups.
+//   - At the cap, the kernel kills the largest process. If the commands thrash there for a few seconds
+//     and cannot swap, the node kills that process itself.
+//   - On a host with swap, a command with limits.memory runs outside the cap, together with its probes
+//     and "supnode exec". The node decides that when the command starts.
+//
+// # Probes
+//
+// A probe is an http request, a tcp connection or a command. Redirects are not followed and
+// certificates are not verified. The headers of a request are not secret. If the port is published
+// with proxy_protocol, the probe finds out whether the command expects that header. A liveness
+// interval can be as short as 100 ms, and a timeout or a readiness interval 10 ms.
+//
+//   - An http probe of a path, or of the route's port on loopback, sends the route's first host as
+//     Host, and X-Forwarded-Proto. If all hosts are wildcards, www stands for *.
+//   - Some servers show their health page only to localhost, so after a status of 400 to 499 the probe
+//     is repeated without these headers.
+//   - A first start or an update still fails if the application does not allow the host at all. Django
+//     answers 400 in that case, and Rails 403. The node recognizes it by requesting /robots.txt, which
+//     then gets the same status with the host, but not without it. To skip this check, write "headers:
+//     {Host: localhost}".
+//   - Unless you set recheck, the probe is repeated every 5 s and may take 30 s, so a busy replica
+//     stays ready. One timeout makes the replica unready, as do three other failures in a row. If
+//     requests queue for more than 30 s, set a longer ready.timeout. Without a probe, the node checks
+//     that the command still listens.
+//
+// A running command keeps the probes that it was started with when its route changes.
+//
+// A command that fails its liveness probe three times in a row is killed with SIGKILL and handled as a
+// crash. A probe program has the command's environment and directory, and must match exec.allow. A
+// node runs 256 probes at a time; the rest wait without failing.
+//
+// A command with "ready: {notify: true}" or watchdog gets NOTIFY_SOCKET. supnode handles READY,
+// STATUS, ERRNO, MAINPID, EXTEND_TIMEOUT_USEC, WATCHDOG, WATCHDOG_USEC, STOPPING and BARRIER as
+// systemd does with NotifyAccess=all. There is no file descriptor store, and no message delays the
+// expiry of a lease.
+//
+// "watchdog: 30s" corresponds to WatchdogSec=30. On expiry the main process gets SIGABRT, and the exit
+// counts as a crash.
+//
+// # Usage and consoles
+//
+// Usage includes subprocesses and probes. Each node samples /proc every 5 seconds and keeps 120
+// samples. Memory is the anonymous resident memory of all processes, plus the largest file-backed and
+// shared part of any one, so copy-on-write pages count once per process.
+//
+// The program is killed when the client exits or is silent for about 15 seconds, when its token is
+// revoked, when the child exits, or when a node on the way restarts. In a container, a daemon that it
+// started lives until the container exits. A node runs at most 64 such programs.
+//
+// The socket SUPNODE_CHILD_SOCKET accepts up to 16 connections, and only from the command's own
+// processes.
+//
+//   - "GET /checkpoint": 200 with the data, or 204 if there is none.
+//   - "PUT /checkpoint", "DELETE /checkpoint": 204 once committed. 409 stale: a newer incarnation
+//     exists, so exit. 413: over 64 KiB. 503: outcome unknown, retry.
+//   - "GET /me": The child, as in "supnode show -o json".
+//
+// # Platforms
+//
+// A node refuses to start without the files and system calls that keep a child from running twice. The
+// error names the missing one.
+//
+//   - flock keeps two nodes out of one data directory.
+//   - timerfd_create on CLOCK_BOOTTIME ends a lease on time, also after a suspension.
+//   - With exec.enabled, prctl and /proc/PID/task/TID/children let the node find every process of a
+//     command.
+//
+// A node runs without the following sources of information:
+//
+//   - /proc/vmstat and a memory cgroup: The node cannot say that a process was killed for lack of
+//     memory.
+//
+//   - /proc/stat: "nodes list" shows no CPU usage.
+//
+//   - /proc/meminfo: "nodes list" shows no memory usage. Children with reserve.memory do not fit until
+//     you set node.capacity.memory.
+//
+//   - The size of a file system: The node keeps no reserve on it and does not warn when it fills, so
+//     set exec.logs.max_total. If a sandbox forbids statfs altogether, "nodes list" shows no usage at
+//     all.
+//
+//   - Birth times of files, or statx: A request for output that rotation has deleted can return later
+//     output of the same child.
+//
+//   - A process whose parent has exited, such as a daemon, is killed when any older command on the
+//     node exits, or when the lease ends despite "on_disconnect: keep".
+//
+//   - A stop can kill processes that it has not waited for without a warning.
+//
+//   - If supnode and its guardian are killed together, a process that has cleared its environment
+//     survives the node's restart.
+//
+// gVisor does not show which signals a process ignores. A stop therefore waits for such a helper too,
+// until shutdown_timeout ends.
+//
+// gVisor also lacks sock_diag, so connections to a command are slower, and fail if commands share a
+// port with SO_REUSEPORT. For the same reason, a node cannot tell the host's users apart, and "supnode
+// dev" requires a token. It does not identify the client of a Unix socket, so the node closes
+// connections to SUPNODE_CHILD_SOCKET, and commands have no checkpoints. The figures for CPU and
+// memory usage are missing or too high.
 package guardian

@@ -143,4 +143,13 @@
 //
 // Some children are placed only by a later entry, such as those with dependencies and those whose
 // siblings must stop first. A child is Running once its new agent's report is applied.
+//
+// # Ticks
+//
+// Rule L9: Ticks advance cluster time while nothing else is proposed. They are H apart while a
+// rollout, a dependency or a hold is waiting. Otherwise the gap is a quarter of the time since the
+// last activity, from H to 20 s, so a leader change delays a timer or restart window only by a
+// fraction of its length. No Tick is proposed while an entry is pending. Every entry is activity,
+// except Ticks and housekeeping, which starts no timer: recording the use of a volume, recording a
+// backup and deleting unused bundles.
 package leader

@@ -1,6 +1,3 @@
-// Package throttle slows background work down while it could cost the node its lease (F3). Transfers,
-// snapshots, digests and periodic scans all follow its one rule: while the node is busy, the work gets
-// a tenth of the time.
 package throttle
 
 import (

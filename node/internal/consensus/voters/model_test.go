@@ -82,7 +82,7 @@ type memberships struct {
 	led    map[int]raft.ServerID
 	joined int // moves that were made
 	wrong  string
-	stuck  bool // a majority is up, and Raft elects nobody (protocol.md, Facts)
+	stuck  bool // a majority is up, and Raft elects nobody (package replica, Facts)
 }
 
 func (m *memberships) disk(name sup.NodeName) *voterDisk {
