@@ -371,21 +371,20 @@ func TestAgreesWithDockerCompose(t *testing.T) {
 	}
 }
 
-func TestWarnsOfHostPathOnSeveralNodes(t *testing.T) {
+func TestWriterOfAHostPathMustStayOnOneNode(t *testing.T) {
 	for placement, want := range map[string]bool{
 		"deploy: {placement: {constraints: [node.labels.disk==ssd]}}": true,
 		"x-supnode: {require: {disk: ssd}}":                           true,
+		"x-supnode: {selector: {node: n1, fallback: random}}":         true,
+		"x-supnode: {require: {disk: ssd}, accept: [host-paths]}":     false,
 		"deploy: {placement: {constraints: [node.hostname==n1]}}":     false,
 		"x-supnode: {selector: {node: n1}}":                           false,
 		"deploy: {mode: global}":                                      false,
 	} {
 		t.Run(placement, func(t *testing.T) {
-			r, err := convertText(t, "services: {a: {image: x, volumes: [/srv:/d], "+placement+"}}", Known{})
-			if err != nil {
-				t.Fatal(err)
-			}
-			if strings.Contains(fmt.Sprint(r.Warnings), "can move to another node") != want {
-				t.Errorf("warnings: %q", r.Warnings)
+			_, err := convertText(t, "services: {a: {image: x, volumes: [/srv:/d], "+placement+"}}", Known{})
+			if refused := strings.Contains(fmt.Sprint(err), "can run on several nodes"); refused != want || !refused && err != nil {
+				t.Errorf("got the error %v, want a refusal: %t", err, want)
 			}
 		})
 	}

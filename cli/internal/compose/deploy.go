@@ -33,7 +33,8 @@ func (s *service) isPinned() bool {
 func (s *service) namesNode() bool {
 	d := s.deploy()
 	selector, _ := s.extra["selector"].(map[string]any)
-	return selector["node"] != nil || d.Mode == "global" || s.extra["per_node"] == true ||
+	isFixed := selector["node"] != nil && selector["fallback"] == nil
+	return isFixed || d.Mode == "global" || s.extra["per_node"] == true ||
 		slices.ContainsFunc(d.Placement.Constraints, func(text string) bool {
 			m := constraint.FindStringSubmatch(text)
 			return m != nil && m[1] == "hostname"

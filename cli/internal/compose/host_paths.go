@@ -42,7 +42,7 @@ func (s *service) mountHostPath(at entry, v types.ServiceVolumeConfig) {
 	case s.staysWithHostPath(v):
 		s.Notes = append(s.Notes, s.Name+" stays on the node where it first finds "+source+
 			"; to choose it, set x-supnode: {selector: {node: NODE}}")
-	case !v.ReadOnly && !s.isPinned():
+	case !v.ReadOnly:
 		if s.isReplicated() { // one copy can keep the path and its data
 			s.blame(cause.Replicas, "")
 		}
@@ -50,11 +50,7 @@ func (s *service) mountHostPath(at entry, v types.ServiceVolumeConfig) {
 			"%s can run on several nodes and writes to %s, which differs between them; pin it with x-supnode: {selector: {node: NODE}}, "+
 				"or add %s to x-supnode.accept if it is shared storage", s.Name, source, hostPathsVolume)
 	default:
-		report := s.warn
-		if v.ReadOnly {
-			report = s.advise
-		}
-		report(at, "%s can move to another node that suits it, where %s has other data or none; unless that is shared storage, "+
+		s.advise(at, "%s can move to another node that suits it, where %s has other data or none; unless that is shared storage, "+
 			"use a named volume or name one node", s.Name, source)
 	}
 	if localdir.LooksLikeFile(source) { // only the nodes know for sure
