@@ -207,19 +207,19 @@ probe() {
   esac
 }
 
-inspect_# node_pid prints the PID of the node. The main process may be its keeper, which stays at its first binary.
+inspect_upgrade() {
+  ! packaged || fail "supnode was installed from a package; install the new package, then run supnode nodes restart --all"
+  report_file certificate "$etc/$node.pem"
+  report version "$($bin version)"
+}
+
+# node_pid prints the PID of the node. The main process may be its keeper, which stays at its first binary.
 node_pid() {
   main=$(systemctl show supnode -p MainPID --value)
   for pid in $main $(cat /proc/$main/task/$main/children 2> /dev/null); do
     if [ "$(cat /proc/$pid/comm 2> /dev/null)" = supnode ]; then echo $pid; return; fi
   done
   echo $main
-}
-
-upgrade() {
-  ! packaged || fail "supnode was installed from a package; install the new package, then run supnode nodes restart --all"
-  report_file certificate "$etc/$node.pem"
-  report version "$($bin version)"
 }
 
 upgrade() {
