@@ -32,7 +32,7 @@ func (tx *txn) unplaced(u Unplaceable) {
 	// First decide whether the operation in progress continues without the child, or fails.
 	if tx.awaitsOwnNode(c.Spec) {
 		tx.excuseMember(sv, c)
-	} else if c.Started() && sv.mayStayPending(c) {
+	} else if c.Started() && tx.mayStayPending(sv, c) {
 		tx.finishPart(sv, c, nil)
 	} else if c.inStep(stepActive) && sv.record.restarting() {
 		tx.failRollout(sv, new(p))
@@ -52,6 +52,18 @@ func (tx *txn) unplaced(u Unplaceable) {
 		c.PendingReason = reason
 	}
 	tx.waitsForNode(sv, c, &p)
+}
+
+// mayStayPending reports whether a rollout continues although the child in turn has no node: the child had
+// no node before the rollout either, or its node has failed. In an apply, this holds only for replicas
+// and peers.
+func (s *State) mayStayPending(sv *supervisor, c *Child) bool {
+	if !c.inStep(stepActive) || c.Spec.ReplicaOf == "" && !sv.record.restarting() && !s.hasPeers(c) {
+		return false
+	}
+	wasDown := c.Swap != nil && c.Swap.Down
+	lostItsNode := c.LastExit != nil && c.LastExit.Reason == sup.ExitNodeDown
+	return wasDown || lostItsNode
 }
 
 // waitsForNode notifies waiting requests that a child, or a restarting descendant, is pending. An

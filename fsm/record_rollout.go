@@ -171,17 +171,6 @@ func (sv *supervisor) crashIsUncounted(c *Child) bool {
 	return !sv.record.Spec.Strategy.InOrder() && !c.IsSupervisor() && (c.Probation || c.inStep(stepQueued))
 }
 
-// mayStayPending reports whether a rollout continues although the child in turn has no node: the child had
-// no node before the rollout either, or its node has failed. In an apply, this holds only for replicas.
-func (sv *supervisor) mayStayPending(c *Child) bool {
-	if !c.inStep(stepActive) || c.Spec.ReplicaOf == "" && !sv.record.restarting() {
-		return false
-	}
-	wasDown := c.Swap != nil && c.Swap.Down
-	lostItsNode := c.LastExit != nil && c.LastExit.Reason == sup.ExitNodeDown
-	return wasDown || lostItsNode
-}
-
 // startsInPlace reports whether c may start on the draining node n.
 func (c *Child) startsInPlace(n *Node) bool {
 	placeIsReserved := c.Turn != nil && c.Turn.InPlace && c.Turn.Node == n.Name

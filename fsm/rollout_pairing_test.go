@@ -161,6 +161,8 @@ func TestPeersKeepTheirMajority(t *testing.T) {
 		"so does one that the apply leaves alone": {v1, twoChange, "leaderless | ended app/m3 error | deploy | until m3 | = m1 m2 m3:restarting" + web},
 		"so does one on a lost host": {v1, v2, "down n3 | finish | deploy | finish | = m1 m2 m3:disconnected" + web +
 			" | waits m3 is on node n3 | register n3 resumes=y | finish | rollout succeeded"},
+		"one without a node does not fail the apply": {v1, v2, "drain n1 | drain n2 | down n3 | release n3 | finish | deploy | finish" +
+			" | waits m3 has no eligible node | nodes n3 | finish | rollout succeeded"},
 		"so does one on a silent host":    {v1, v2, "unresponsive n3 | deploy | = m1 m2 m3" + web + " | unresponsive n1 | = m1:stopping m2 m3" + web},
 		"a forced apply takes over":       {v1, v2, "halt app/m3 | finish | deploy | force | = m1:stopping m2 m3:stopped" + web},
 		"a forced restart takes over":     {v1, v2, "halt app/m3 | finish | roll | finish | rollout running | roll force | finish | rollout succeeded"},

@@ -81,9 +81,9 @@ func (sv *supervisor) checkEmptyDependents(spec *sup.ChildSpec) *sup.Problem {
 	return nil
 }
 
-// checkAliases rejects a new child that would share a host name with a sibling.
+// checkAliases rejects a new child that would share a host name with a sibling. No manifest lists a one-off command.
 func (sv *supervisor) checkAliases(spec *sup.ChildSpec) *sup.Problem {
-	if len(spec.Aliases)+sv.replicas.aliased+len(sv.record.Spec.EmptySets) == 0 {
+	if spec.OneOff || len(spec.Aliases)+sv.replicas.aliased+len(sv.record.Spec.EmptySets) == 0 {
 		return nil
 	}
 	check := func(other *sup.ChildSpec) *sup.Problem {

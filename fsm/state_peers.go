@@ -100,7 +100,7 @@ func (s *State) downPeer(c *Child, unresponsive *Unresponsive) *Child {
 			continue
 		}
 		for third := range services {
-			if arePeers(third, c) && arePeers(third, down) && s.has(feature.SafeDeploys) {
+			if arePeers(third, c) && arePeers(third, down) && s.hasPeers(c) {
 				return down
 			}
 		}
@@ -108,13 +108,26 @@ func (s *State) downPeer(c *Child, unresponsive *Unresponsive) *Child {
 	return nil
 }
 
-// IsPeerVolume reports whether a volume belongs to one of three or more peers.
-func (s *State) IsPeerVolume(k sup.Key) bool {
-	services := slices.Collect(s.statefulServices(s.supervisors.Get(k.Supervisor)))
-	i := slices.IndexFunc(services, func(c *Child) bool { return slices.Contains(volumeNames(c.Spec), k.Child) })
-	if i < 0 {
+// hasPeers reports whether c is one of three or more peers.
+func (s *State) hasPeers(c *Child) bool {
+	if !c.mayHavePeers() {
 		return false
 	}
-	user := services[i]
-	return len(slices.DeleteFunc(services, func(c *Child) bool { return !arePeers(user, c) })) >= 2
+	peers := 0
+	for other := range s.statefulServices(s.supervisors.Get(topLevel(c.Key.Supervisor))) {
+		if arePeers(c, other) {
+			peers++
+		}
+	}
+	return peers >= 2 && s.has(feature.SafeDeploys)
+}
+
+// IsPeerVolume reports whether a volume belongs to one of three or more peers.
+func (s *State) IsPeerVolume(k sup.Key) bool {
+	for c := range s.statefulServices(s.supervisors.Get(k.Supervisor)) {
+		if slices.Contains(volumeNames(c.Spec), k.Child) {
+			return s.hasPeers(c)
+		}
+	}
+	return false
 }

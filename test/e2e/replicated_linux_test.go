@@ -77,8 +77,7 @@ func TestReplicatedServiceKeepsItsMajority(t *testing.T) {
 		_ = syscall.Kill(m3.PID, syscall.SIGKILL) // it may have ended with its node
 		h.Must(os.RemoveAll(h.Node("n3").Volumes()))
 		n1.Await("supnode status || true", "rejoins empty")
-		n1.Run("supnode restart store || test $? = 3", "m3 is on node n3, which is down", "majority")
-		n1.Await("supnode sup cancel store || true; supnode status || true")
+		n1.Run("sed -i 's/RELEASE: two/RELEASE: three/' store.yaml; supnode apply store.yaml || test $? = 3", "stopping m1 too")
 		n1.Run(block("supnode nodes release"))
 	})
 	w.outlasts("the return of an empty member", func() {
@@ -86,6 +85,7 @@ func TestReplicatedServiceKeepsItsMajority(t *testing.T) {
 		h.StartNodes("n3")
 		endpoints := "export ETCDCTL_ENDPOINTS=" + w.members[0] + "\n"
 		n1.Await(endpoints + block("etcdctl member add")) // etcd refuses the change for some seconds after the last one
+		n1.Run("supnode wait store", "store is ready")    // the deploy has continued
 	})
 	stopWriting()
 	w.checkKeys()

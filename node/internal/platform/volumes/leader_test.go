@@ -24,7 +24,9 @@ type world struct {
 	*fsm.State
 }
 
-func newWorld(t *testing.T) world {
+func newWorld(t *testing.T) world { return newWorldOf(t, format.Version) }
+
+func newWorldOf(t *testing.T, version int) world {
 	w := world{t, fsm.New()}
 	w.do(fsm.Command{Bootstrap: &fsm.Bootstrap{Cluster: "c", Version: format.Version, Settings: fsm.Settings{HeartbeatInterval: 500e6, LeaseTTL: 3e9}}},
 		fsm.Command{Establish: &fsm.Establish{Term: 2, Leader: "n1"}},
@@ -93,7 +95,7 @@ func TestMissingCopyIsNotOpened(t *testing.T) {
 }
 
 func TestRenamedUserWaitsForTheOldOne(t *testing.T) {
-	w := newWorld(t)
+	w := newWorldOf(t, 11) // later versions stop db first
 	w.apply("idle", "db")
 	w.report("db", fsm.ReportRunning)
 	w.report("idle", fsm.ReportRunning)
