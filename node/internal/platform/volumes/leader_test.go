@@ -28,7 +28,7 @@ func newWorld(t *testing.T) world { return newWorldOf(t, format.Version) }
 
 func newWorldOf(t *testing.T, version int) world {
 	w := world{t, fsm.New()}
-	w.do(fsm.Command{Bootstrap: &fsm.Bootstrap{Cluster: "c", Version: format.Version, Settings: fsm.Settings{HeartbeatInterval: 500e6, LeaseTTL: 3e9}}},
+	w.do(fsm.Command{Bootstrap: &fsm.Bootstrap{Cluster: "c", Version: version, Settings: fsm.Settings{HeartbeatInterval: 500e6, LeaseTTL: 3e9}}},
 		fsm.Command{Establish: &fsm.Establish{Term: 2, Leader: "n1"}},
 		fsm.Command{Register: &fsm.Register{Node: "n1", ID: "id", Addr: "127.0.0.1:7101", Voter: true, Level: format.Version, Behaviors: []string{"exec"}}})
 	return w
