@@ -285,7 +285,8 @@ func buildPoisonable(t *testing.T) string {
 		}`, 1)
 	overlay, err := json.Marshal(map[string]any{"Replace": map[string]string{path: s.Write("poisonable.go", changed)}})
 	s.Must(err)
-	if out, err := machine.Build("cmd/supnode", s.Path("supnode"), "-overlay", s.Write("overlay.json", string(overlay))).CombinedOutput(); err != nil {
+	build := machine.Build("github.com/supnode/supnode/cmd/supnode", s.Path("supnode"), "-overlay", s.Write("overlay.json", string(overlay)))
+	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	return s.Path("supnode")

@@ -14,8 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// rollWithin is how long a new runner waits for the guardian, which nobody backs up meanwhile.
-const rollWithin = time.Second
+// minRollWait is the least time for which a new runner waits for the guardian. Nobody backs up the guardian's
+// fence meanwhile, so a longer wait must end with the lease.
+const minRollWait = time.Second
 
 // roll is the guardian's account of what a crashed runner has left.
 type roll struct {
@@ -35,7 +36,7 @@ func Reclaim(c Config, h *inplace.Handover, sink func(agent.Event), adopt Adopte
 	// The record lacks the numbers that were used later, but the clock exceeds them all.
 	r.loop.lastNumber = uint64(boottime.Now())
 	r.cgroups.NumberAfter(r.loop.lastNumber / uint64(time.Microsecond))
-	found, err := g.callRoll()
+	found, err := g.callRoll(r.readTimer())
 	if err != nil {
 		return nil, fmt.Errorf("ask the guardian for its commands: %w", err)
 	}
@@ -140,15 +141,16 @@ func (r *Runner) continueTask(t *task, held wire.Held, unanswered bool) {
 }
 
 // callRoll asks the guardian what it holds. It answers after all orders of the crashed runner, and then
-// repeats its exits.
-func (g *guardian) callRoll() (roll, error) {
+// repeats its exits. deadline is the end of the lease.
+func (g *guardian) callRoll(deadline agent.Instant) (roll, error) {
 	number, buffer := boottime.Now(), make([]byte, wire.MaxMessage)
 	if err := g.send(wire.Order{Roll: number}); err != nil {
 		return roll{}, err
 	}
 	defer g.conn.SetReadDeadline(time.Time{})
 	for found := (roll{held: map[uint64]wire.Held{}}); ; {
-		_ = g.conn.SetReadDeadline(time.Now().Add(rollWithin)) // the read reports a closed socket
+		wait := max(minRollWait, time.Duration(deadline-boottime.Now()))
+		_ = g.conn.SetReadDeadline(time.Now().Add(wait)) // the read reports a closed socket
 		var r wire.Report
 		n, err := g.conn.Read(buffer)
 		if err == nil {

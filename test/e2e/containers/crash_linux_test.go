@@ -22,7 +22,7 @@ func TestContainersAndHTTPSSurviveCrashes(t *testing.T) {
 	s.Write("shop.yaml", s.Expand(`{name: shop, children: [
 		{id: db, image: "REGISTRY/shop/web:1"},
 		{id: web, image: "REGISTRY/shop/web:1", after: [db], route: {hosts: [shop.example.com], tls: cert}},
-		{id: mapped, image: "REGISTRY/shop/web:1", network: bridge, port: 8090, container_port: 80}]}`))
+		{id: mapped, image: "REGISTRY/shop/web:1", port: 8090, container_port: 80}]}`))
 	browser := s.writeExampleCertificate("shop.pem", "127.0.0.1:8441")
 	h := &hosts{s.StartHosts(harness.Config{Nodes: 1, Keeper: true, Settings: "routes: {http: '127.0.0.1:8081', https: '127.0.0.1:8441'}"})}
 	h.Run("supnode secrets put cert < shop.pem; supnode apply --watch 0 shop.yaml")
