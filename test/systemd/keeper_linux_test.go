@@ -13,12 +13,11 @@ func TestKeeper(t *testing.T) {
 	before := sh(t, state)
 	for _, c := range []struct{ name, crash, reason string }{
 		{"kill", `kill -KILL $(node_pid n1)`, "killed by SIGKILL"},
-		// A process in the node's cgroup takes memory up to the limit of the unit, and the kernel chooses the node.
+		// A process in the node's cgroup takes memory up to the limit of the unit, and the kernel chooses the node
+		// first, and then that process.
 		{"oom", `node=$(node_pid n1); echo 1000 > /proc/$node/oom_score_adj
 			systemctl set-property --runtime n1 MemoryMax=300M
-			(echo $BASHPID > /sys/fs/cgroup$(cut -d: -f3 /proc/$node/cgroup)/cgroup.procs; echo 700 > /proc/self/oom_score_adj; exec tail /dev/zero) \
-				> /dev/null 2>&1 & hog=$!
-			while [ -e /proc/$node ]; do sleep 0.05; done; kill $hog || true
+			(echo $BASHPID > /sys/fs/cgroup$(cut -d: -f3 /proc/$node/cgroup)/cgroup.procs; exec tail /dev/zero) || true
 			systemctl set-property --runtime n1 MemoryMax=infinity`, "killed by the OOM killer"},
 		{"hang", `kill -STOP $(node_pid n1)`, "crash 3"},
 	} {
