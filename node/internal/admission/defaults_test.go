@@ -124,6 +124,24 @@ func TestWriterStaysWithItsHostPath(t *testing.T) {
 	w.wantRefusal("its rollback", fsm.Command{Rollback: &fsm.Rollback{Name: "shop", Revision: 1}})
 }
 
+func TestAddedCountSpreadsTheReplicas(t *testing.T) {
+	for _, c := range []struct {
+		deployed string
+		want     sup.SelectorKind
+	}{
+		{``, sup.SelectSpread},
+		{`, "count": 0`, sup.SelectLocalFirst},
+		{`, "count": 1`, sup.SelectLocalFirst},
+	} {
+		w := newWorld(t)
+		w.deployAsBefore(w.manifestOf(`"children": [{"id": "web", "command": "/web"` + c.deployed + `}]`))
+		w.deploy(w.manifestOf(`"children": [{"id": "web", "command": "/web", "count": 2}]`))
+		if got := w.state.Selector(w.child("web.2")).Kind; got != c.want {
+			t.Errorf("after {id: web%s} got count 2, its selector is %s, want %s", c.deployed, got, c.want)
+		}
+	}
+}
+
 func TestNextApplyTakesTheNewDefaultsWithoutRestart(t *testing.T) {
 	const web = `{"id": "web", "command": "/web", "count": 2}`
 	const old = web + `, {"id": "job", "command": "/job", "restart": "transient", "ready": {"exit": true}},

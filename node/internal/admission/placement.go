@@ -12,10 +12,15 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// keepSelectors leaves a deployed set on local_first, because its replicas may rely on being together.
+// keepSelectors leaves a deployed set on local_first, because its replicas may rely on being together. A single
+// child that gets a count becomes a new set.
 func (r *candidate) keepSelectors(context.Context) *sup.Problem {
 	staysLocal := func(d declaration) bool {
-		return d.spec.Implied != nil && d.spec.Implied.Spread && r.deployed()[d.key].selector.Kind == sup.SelectLocalFirst
+		if d.spec.Implied == nil || !d.spec.Implied.Spread {
+			return false
+		}
+		was, isDeployed := r.deployed()[d.key]
+		return isDeployed && was.isSet() && was.selector.Kind == sup.SelectLocalFirst
 	}
 	if !r.isWritten() || !slices.ContainsFunc(declarations(r.Spec), staysLocal) {
 		return nil
@@ -28,6 +33,11 @@ func (r *candidate) keepSelectors(context.Context) *sup.Problem {
 	}
 	r.setSpec(spec)
 	return nil
+}
+
+// isSet reports whether a worker has copies or a count, which may be 0 or 1.
+func (d declaration) isSet() bool {
+	return d.replicated || d.spec.ReplicaOf != "" || d.spec.Count != nil
 }
 
 // couldLeaveData reports whether a worker writes to a host path, and nothing ties it to one node.
