@@ -18,7 +18,7 @@ const maxWarningsOfKind = 5
 // its defaults, and prepared has them and the name.
 func Of(written, prepared *sup.Spec, now time.Time) []Warning {
 	_, references := argSecretWarnings(prepared)
-	advice := slices.Concat(keepWarnings(prepared.Name, written), startWarnings(prepared.Name, written), references)
+	advice := slices.Concat(keepWarnings(prepared.Name, written), references)
 	return append(Strict(written, prepared, now), List(Setting, advice...)...)
 }
 
