@@ -110,6 +110,7 @@ var otherExamples = map[string]map[string]string{
 	},
 	"volumes.md": {"LAST USED": "shows times and sizes that differ in each run", "name: shop": "TestContainerExamples"},
 	"postgres.md": {
+		"pg_restore":          "TestLoadReplacesTablesOfNewerApp",
 		"name: shop":          "TestStandbyTakesOverFromLostPrimary",
 		"pg_hba.conf":         "TestStandbyTakesOverFromLostPrimary",
 		"- id: standby":       "TestStandbyTakesOverFromLostPrimary",
