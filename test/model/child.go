@@ -70,8 +70,9 @@ type Child struct {
 	part      part
 	was       *place // of one with a part
 	parked    parking
-	owed      bool   // Stopping and exited, but the stop is not acknowledged yet
-	farewell  string // the reason that its supervisor is to be stopped with
+	reverted  sup.ExitReason // of a failed replacement, after which it stayed down; it is shown until the next exit
+	owed      bool           // Stopping and exited, but the stop is not acknowledged yet
+	farewell  string         // the reason that its supervisor is to be stopped with
 	halt, due bool
 	byHand    bool     // stopped manually; it stays down until it is restarted (S47)
 	runs      []string // requests that wait for it to run
@@ -241,6 +242,7 @@ func (ch *Child) ended(reason sup.ExitReason) {
 		ch.crashes, ch.probation = 0, false // a long run resets the backoff (S20)
 	}
 	ch.State, ch.Node, ch.Inc, ch.then, ch.Exit, ch.since, ch.toward, ch.lost = Down, "", 0, "", reason, 0, "", false
+	ch.reverted = ""
 }
 
 // token is zero for a child that is a supervisor: it has no incarnation.

@@ -141,6 +141,9 @@ func (s *Sup) restore(ch *Child, was *place, code sup.Code) {
 	if !was.idle || len(ch.runs) > 0 {
 		ch.queueRestart("")
 	} else {
+		if ch.Exit == sup.ExitError || ch.Exit == sup.ExitKilled {
+			ch.reverted = ch.Exit
+		}
 		ch.byHand, ch.Exit = was.hand, was.exit
 	}
 }
