@@ -6,7 +6,7 @@ import "testing"
 
 func TestKeeper(t *testing.T) {
 	startNode(t, 1, "WatchdogSec=40")
-	sh(t, `supnode run kept --limits-memory 16MiB -- sh -c \
+	sh(t, `rm -f /tmp/survivor /tmp/outgrow; supnode run kept --limits-memory 16MiB -- sh -c \
 		'echo $$ >> /tmp/survivor; until [ -e /tmp/outgrow ]; do sleep 1; done; exec dd if=/dev/zero of=/dev/null bs=64M count=1'`)
 	eventually(t, `test -s /tmp/survivor`)
 	const state = `systemctl show -p MainPID,NRestarts,NFileDescriptorStore n1; cat /tmp/survivor /proc/$(cat /tmp/survivor)/cgroup`
