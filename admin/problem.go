@@ -55,7 +55,7 @@ var refusals = map[sup.Code]refusal{
 	sup.CodeCallFailed:           {http.StatusBadGateway, "The call failed", []string{"child"}, false},
 	sup.CodeOutcomeUnknown:       {http.StatusBadGateway, "The outcome is unknown", []string{"child"}, false},
 	sup.CodeNotAnActor:           {http.StatusConflict, "The child is not an actor", []string{"child"}, false},
-	sup.CodeStopPending:          {http.StatusGatewayTimeout, "A child has not stopped yet", []string{"child", "node"}, false},
+	sup.CodeStopPending:          {http.StatusGatewayTimeout, "The request has not finished", []string{"child", "node"}, false},
 	sup.CodeIdempotencyKeyReused: {http.StatusUnprocessableEntity, "The idempotency key belongs to another request", nil, false},
 	sup.CodeNodeUnreachable:      {http.StatusServiceUnavailable, "The node cannot be reached", []string{"node"}, false},
 	sup.CodeNodeInUse:            {http.StatusConflict, "The node is in use", nil, false},

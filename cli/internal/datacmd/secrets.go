@@ -127,6 +127,9 @@ func (c *command) changeSecret(ctx context.Context, o rotation, verb string, op 
 		restart := supervisor.RestartOptions{Secret: s.Name, MinHealthyTime: supervisor.Of(max(o.watch, 0))}
 		if err := rollout.Restart(ctx, c.Session, string(name), restart); err != nil {
 			rest := s.Supervisors[i+1:]
+			if len(rest) > 0 { // waiting for a pending restart would not restart these
+				err = session.WithStatus(err, session.ExitRefused)
+			}
 			return fmt.Errorf("%w%s%s", err, describe.When(len(rest) > 0, fmt.Sprintf("\nnot restarted: %s", summarizeUsers(rest))),
 				describe.When(s.Previous != 0, "\nthe new value remains; to undo it, run: supnode secrets revert "+s.Name+" --restart"))
 		}

@@ -50,7 +50,7 @@ func Restart(ctx context.Context, sess *session.Session, sup string, o superviso
 	info := r.Value
 	switch err := cmp.Or(err, r.DecodeErr); {
 	case err != nil:
-		return err
+		return session.MarkPending(sup, err)
 	case o.Secret != "" && (info.Total == 0 || sess.JSON()): // its users may be scheduled or stopped
 		return nil
 	case info.Total == 0:

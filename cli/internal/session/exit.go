@@ -17,7 +17,7 @@ const (
 	exitDone    = 0
 	ExitRefused = 1 // the request failed, the cluster was unreachable, or the node failed
 	ExitUsage   = 2 // usage error or invalid file
-	ExitPending = 3 // an apply, rollback or scale has not finished, and may still succeed
+	ExitPending = 3 // an apply, rollback, scale or rolling restart has not finished, and may still succeed
 )
 
 // pendingError is the error of a rollout that the cluster may still carry out.
