@@ -55,3 +55,31 @@ children:
 		t.Errorf("pids %v, then %v; want a quarter restarted", second, third)
 	}
 }
+
+// The set has more replicas than the server names at once.
+func TestRemoveDeletesTheRetainedStateOfASet(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, "")
+	s.run(0, "apply", "--watch", "0", s.write("pool.yaml", `name: pool
+children:
+  - {id: w, count: 12, command: /bin/sleep, args: ["1000"]}
+  - {id: ww, count: 1, command: /bin/sleep, args: ["1000"]}
+`))
+	state := s.write("state", "1")
+	s.run(0, "children", "checkpoint", "put", "pool", "ww.1", state)
+	for n := 1; n <= 12; n++ {
+		s.run(0, "children", "checkpoint", "put", "pool", fmt.Sprint("w.", n), state)
+	}
+	s.run(0, "scale", "pool/ww", "0")
+	s.run(0, "scale", "pool/w", "1")
+	s.run(1, "rm", "--yes", "pool/w") // the set still runs
+	s.run(0, "scale", "pool/w", "0")
+	s.run(2, "rm", "pool/w")
+	if said := s.run(0, "rm", "--yes", "pool/w"); strings.Count(said, "is deleted") != 12 {
+		t.Errorf("rm --yes pool/w said %q, want 12 deletions", said)
+	}
+	if said := s.run(0, "show", "pool"); strings.Contains(said, "pool/w.") || !strings.Contains(said, "pool/ww.1") {
+		t.Errorf("show pool said %q, want only the state of pool/ww.1", said)
+	}
+	s.run(1, "rm", "--yes", "pool/w")
+}

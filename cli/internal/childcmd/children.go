@@ -33,14 +33,16 @@ func (c *command) children() *cobra.Command {
 	terminate := &cobra.Command{
 		Use: "terminate SUP CHILD", Short: "Stop a child and delete its spec, names and checkpoint", Args: session.Takes("SUP", "CHILD"),
 		Long: "Stop a child and delete its spec, names and checkpoint. This also deletes the state that is\n" +
-			"retained at its path, even if an apply has already removed the child.",
+			"retained at its path, even if an apply has already removed the child. For a replica set\n" +
+			"without replicas, it deletes the state that they have left.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if !yes && cmd.CalledAs() != "terminate" { // that name says what it does, but rm is easily taken for a stop
+			confirmed := yes || cmd.CalledAs() == "terminate" // that name says what it does, but rm is easily taken for a stop
+			if !confirmed {
 				if err := c.refuseIfStateful(cmd.Context(), session.ChildKey(args[0], args[1])); err != nil {
 					return err
 				}
 			}
-			return c.terminateChild(session.AtOnce(cmd.Context(), now), args[0], args[1])
+			return c.terminateChild(session.AtOnce(cmd.Context(), now), args[0], args[1], confirmed)
 		},
 	}
 	restart := &cobra.Command{
@@ -114,16 +116,24 @@ func (c *command) refuseIfStateful(ctx context.Context, k supervisor.Key) error 
 	return err
 }
 
-func (c *command) terminateChild(ctx context.Context, sup, id string) error {
+func (c *command) terminateChild(ctx context.Context, sup, id string, confirmed bool) error {
 	k := session.ChildKey(sup, id)
 	op := rollout.Explained(c.Session, sup, session.Action((*api.Client).TerminateChild, k))
 	err := session.Display(ctx, c.Session, op, c.LinePrinter("%s is terminated", k))
-	if session.IsChildNotFound(err) {
-		if replicas, _ := lookup.Replicas(ctx, c.Session, sup, id); len(replicas) > 0 {
-			return fmt.Errorf("%w\n%s is a replica set; remove it from the manifest, or run supnode scale %[2]s 0", err, k)
-		}
+	if !session.IsChildNotFound(err) {
+		return err
 	}
-	return err
+	if replicas, _ := lookup.Replicas(ctx, c.Session, sup, id); len(replicas) > 0 {
+		return fmt.Errorf("%w\n%s is a replica set; remove it from the manifest, or run supnode scale %[2]s 0", err, k)
+	}
+	retained, _ := c.retainedReplicas(ctx, k) // err explains more than a failure here would
+	switch {
+	case len(retained) == 0:
+		return err
+	case !confirmed:
+		return session.UnconfirmedDeletion(k)
+	}
+	return c.deleteRetainedReplicas(ctx, k, retained)
 }
 
 // showChild prints a child, every replica of a set, or the record of a removed child.
