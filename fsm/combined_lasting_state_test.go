@@ -81,8 +81,10 @@ func stateLasts(g *scenario, e Entry) func(Applied) {
 				report(checkpointLostInFormat11, k)
 			}
 		}
+		// The keys of an app whose first start has failed are as new as the app (S31).
+		undone := inFirstStart[sup.Key{}] && g.s.trees.Get(appName) == nil
 		for k := range arguments {
-			if !argumentsAfter[k] && !deletable[k] && !finishing[k] {
+			if !argumentsAfter[k] && !deletable[k] && !finishing[k] && !undone {
 				report(argumentLostInFormat11, k)
 			}
 		}
