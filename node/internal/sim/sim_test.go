@@ -98,7 +98,8 @@ func TestShare(t *testing.T) {
 // coverageGaps lists the faults that never occurred, and the events that occurred fewer than least times.
 func coverageGaps(stats Stats, least int) (gaps []string) {
 	for k, c := range stats.Faults {
-		if c == 0 && faultKind(k) != faultCopy { // copies have plans of their own, in TestP5CopiesAreRefused
+		// Copies and crashes have plans of their own, in TestP5CopiesAreRefused and TestCrashesOfNodes.
+		if c == 0 && faultKind(k) != faultCopy && faultKind(k) != faultCrash {
 			gaps = append(gaps, "no fault of kind "+faultNames[k])
 		}
 	}
