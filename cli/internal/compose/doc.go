@@ -7,4 +7,9 @@
 // No key is ignored silently. The table in package keys says for each whether it is converted, refused or
 // cosmetic. Refusals are collected and returned together as yamlfile.Errors. They have no excerpts,
 // because a line of a Compose file can hold a password.
+//
+// Several files are merged as by "docker compose -f … -f …". Relative paths start at the first file's
+// directory, and only the merged result is checked. A service of an inactive profile is left out if
+// it needs a build of its own. To build it without starting it, give it "scale: 0" and activate its
+// profile.
 package compose

@@ -31,4 +31,7 @@
 // If the cluster does not answer your machine, init asks the listed hosts which nodes are up, through
 // their admin.socket. A node without that socket counts as up while it runs. A node that reaches no
 // leader, or whose host has lost the old address, moves without a test or a confirmation.
+//
+// init configures admin.socket unless the hosts have loopback addresses. If no server has that socket
+// and the last admin token is lost, add it to the config file of a server, and restart that server.
 package hostcmd

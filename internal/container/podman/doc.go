@@ -14,6 +14,9 @@
 // them with ptrace; if the host forbids that, set "init: false". init_timeout and shutdown_timeout
 // measure only the program, and Podman gets five minutes to create or remove a container.
 //
+// The limits of a container also cover Podman at the start and the exit, so they must leave room for
+// its memory and threads. Podman's own configuration applies, such as mirrors and signature policies.
+//
 // Containers are named supnode-…, and a node removes only its own. While a node is dead or paused,
 // "podman ps" still lists its containers as running, although the guardian has killed them. "podman
 // restart" and "podman start" fail on them with an error about a .permit file, because the new process

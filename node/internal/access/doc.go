@@ -6,16 +6,26 @@
 // The names socket and anonymous are reserved for the audit log. Each server compares a token's expiry
 // with its own clock. An expiry ends streams, downloads and consoles as a revocation does.
 //
+// An expired token stays in the list, and keeps its name, until it is revoked. Changes that a token
+// has submitted before its revocation continue.
+//
 // "token rm" returns when the servers have confirmed the change. A server that it could not reach
 // accepts the token for requests that need no leader, such as stale reads, logs and tunnels, but the
 // leader refuses whatever that server forwards. A restart without a leader does not bring an earlier
 // list of tokens back.
+//
+// Until the import, every node reads its own file, and reloads it within seconds of a change. A token
+// in a file is therefore revoked only by deleting its line on every host, including those that are
+// off.
 //
 // After the import, tokens files grant nothing, even if you revoke every token. A new or wiped node
 // accepts no token until a leader has told it whether the cluster stores them; requests wait, and then
 // fail with no_leader. The same holds if the file view in its data_dir is damaged. Only a node that
 // has never reached a cluster accepts the tokens of its file for "supnode raft peers", /v1/status and
 // /metrics, so that you can find the cause.
+//
+// An agent sees the tokens that clients send to its own address. "supnode init" therefore saves only
+// servers in a context, and Prometheus should get only a viewer token.
 //
 // An agent answers not_a_server and lists the servers' addresses, and the CLI tries its next address.
 // The agent's socket, /healthz and /readyz work as before. So does /metrics, for which the agent shows

@@ -126,6 +126,11 @@
 //	onGuardianExit  loop_relaunch.go    kills every process with the node's mark
 //	onSwept         loop_relaunch.go    reports GuardianLost and the exits, and schedules a new guardian
 //
+// # Allowed programs
+//
+// A program is checked against exec.allow only at its start, so removing it from that list does not
+// stop a command that is already running.
+//
 // # Stops and daemons
 //
 //   - A process ignores the signal, starts after it, or has left the process group. The stop does not

@@ -18,4 +18,7 @@
 //     defaults.
 //   - An unset variable: It is accepted as empty. The exceptions are a required variable, a project
 //     that has only a sample of its .env, and a credential in a project without .env.
+//
+// The nodes are asked about host paths only when nothing else is refused, so apply may print a second
+// override. The user saves that under another name, and names all three files.
 package override

@@ -20,4 +20,8 @@
 // --salvage rebuilds every supervisor as a stop and resume would. It keeps specs, checkpoints, history
 // and events. It drops temporary children, runtime changes to nested supervisors other than keys with
 // state, idempotency keys and operations in progress.
+//
+// If every server stalls at the same log entry, they may need SIGKILL before the recovery. A recovery
+// without --before then names that entry. A cluster that is founded anew, instead of recovered,
+// starts its fencing tokens over.
 package recovery

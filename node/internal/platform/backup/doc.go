@@ -21,6 +21,9 @@
 // There, add a private CA to the servers' trust store, and write the location as
 // rest:https://USER:PASSWORD@HOST/.
 //
+// If "backups setup" is interrupted or times out, it can be run again. It checks every server that is
+// up, and warns of the others.
+//
 // Each backup is a restic snapshot of one tar archive, named after the volume, so restic alone can
 // read it. Only a backup that is followed by a small snapshot with the tag complete and the same run
 // tag is whole; supnode lists no others.
@@ -29,6 +32,8 @@
 //
 // A volume that no running child has is simply read. If several children have the volume, child names
 // the one in which pg_basebackup or the command runs.
+//
+// # The method pause
 //
 // Clients of the children wait during the pause, and probes and watchdogs do not count. Volumes that
 // share a child, such as a database and its write-ahead log, are copied in one pause and restored
@@ -39,6 +44,8 @@
 //     place.
 //   - A pause that was too long is tried once more after three minutes. After that, the backup waits
 //     for every or for a change of its policy.
+//
+// # The method postgres
 //
 // supnode asks the server for its data directory and saves all its databases. Other files in the
 // volume are not saved. The child needs PostgreSQL 10 or later with /bin/sh, psql and pg_basebackup,
@@ -54,6 +61,10 @@
 //
 //   - The backup fails if the server has tablespaces, if its data directory is outside the volume, or
 //     if pg_wal is a link or a mount. Put such directories in named volumes, and use the method pause.
+//
+// # The method command
+//
+// The command runs like "supnode exec", and must print one tar archive.
 //
 //   - If the data is in a subdirectory of the volume, name that with path. An archive whose files are
 //     not where the volume has them, such as an SQL dump, is saved with a warning, and needs your help
@@ -76,11 +87,11 @@
 //
 // The method command watches the disks of the volume, of node.data_dir and, outside a container, of
 // TMPDIR. A command may need no space, so it also starts on a full disk. With a reserve of 1 GiB, it
-// is ended as follows:
+// is ended at a threshold that depends on the free space at its start:
 //
-//   - More than 1 GiB: Falls to the reserve.
-//   - 128 MiB to 1 GiB: Falls below an eighth of the reserve.
-//   - Less: Falls by half, and by more than 1 MiB.
+//   - With more than 1 GiB, when the free space falls to the reserve.
+//   - With 128 MiB to 1 GiB, when it falls below an eighth of the reserve.
+//   - With less, when it falls by half, and by more than 1 MiB.
 //
 // # Schedule
 //
@@ -95,6 +106,10 @@
 //
 //   - A volume that no manifest names any more gets one final backup, even if its backups were off,
 //     and then raises no problem.
+//
+// # Cancellation
+//
+// "supnode backups cancel" ends all running and waiting tasks, or the one whose ID it is given.
 //
 //   - An interrupt of "volumes restore", by Ctrl-C or SIGTERM, cancels that restore. A lost connection
 //     cancels nothing.
@@ -124,6 +139,10 @@
 // data. The problem names the broken snapshots, and "supnode backups history" marks them. No backup is
 // deleted until a check passes.
 //
+// If restic cannot read a snapshot at all, its file must be moved out of the repository's directory
+// snapshots. A check with --no-lock can report a missing file because supnode has deleted an expired
+// backup meanwhile, so repeat such a check.
+//
 // # Restores
 //
 //   - No volume is replaced until all have been downloaded.
@@ -136,7 +155,7 @@
 //
 // A backup has no writes from after its time. With methods other than pause, that is when the backup
 // ended. The tables of "backups history" and "backups list" round the time up to a second, so that
-// passing it to --at includes the backup.
+// passing it to --at includes the backup. The value of --at selects a backup as follows:
 //
 //   - None: The newest backup.
 //   - The ID of a backup: That backup.

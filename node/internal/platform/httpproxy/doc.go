@@ -84,4 +84,9 @@
 //
 // Two kinds of requests are in neither the log nor the metrics: those whose handshake or headers are
 // invalid, and those that are still open when their node restarts in place.
+//
+// # The PROXY protocol
+//
+// Connections from the addresses in routes.proxy_protocol, including a balancer's health checks, must
+// begin with a header of version 1 or 2. All others must not.
 package httpproxy

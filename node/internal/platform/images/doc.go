@@ -22,4 +22,7 @@
 // before. It removes an image that it has pulled an hour after the image has left the current and the
 // previous revision. It does not wait that long when a pull needs the room, or while the disk has less
 // than twice its reserve free.
+//
+// A request to pull carries the decrypted pull secret, so the credentials of a registry can reach a
+// node that never runs the child.
 package images
