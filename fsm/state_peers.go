@@ -100,7 +100,7 @@ func (s *State) downPeer(c *Child, unresponsive *Unresponsive) *Child {
 			continue
 		}
 		for third := range services {
-			if arePeers(third, c) && arePeers(third, down) && s.hasPeers(c) {
+			if arePeers(third, c) && arePeers(third, down) && s.has(feature.SafeDeploys) {
 				return down
 			}
 		}
