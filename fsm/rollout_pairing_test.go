@@ -204,6 +204,38 @@ func TestApplySaysHowToStartAStoppedChild(t *testing.T) {
 	}
 }
 
+func TestDryRunPredictsTheFailureAtTheLastReplica(t *testing.T) {
+	for name, c := range map[string]struct {
+		before, after string
+		fails         bool
+	}{
+		"one replica serves":        {"web=a{'count': 2}", "web=b{'count': 2}", true},
+		"two replicas serve":        {"web=a{'count': 3}", "web=b{'count': 3}", false},
+		"max_parallel allows it":    {"web=a{'count': 2}", "web=b{'count': 2, 'update': <'max_parallel': 2>}", false},
+		"the apply leaves it alone": {"web=a{'count': 2} db=a", "web=a{'count': 2} db=b", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			const remedy = "`supnode restart app/web.2`"
+			p := newPlayer(t, format.Version)
+			p.run("nodes n1")
+			p.ask(Command{ApplyManifest: &ApplyManifest{Spec: shortManifest(t, c.before)}})
+			p.run("finish | advance 1m | halt app/web.2 | finish")
+			spec := shortManifest(t, c.after)
+			changes, _ := p.s.Changes(&spec)
+			warnings := strings.Join(p.s.LastReplicaWarnings(&spec, changes), "\n")
+			p.want(fmt.Sprintf("%q has the remedy", warnings), strings.Contains(warnings, remedy), fmt.Sprint(c.fails))
+
+			p.ask(Command{ApplyManifest: &ApplyManifest{Spec: spec}})
+			p.run("finish")
+			p.want("failed", p.s.Supervisor(appName).Rollout.Status == sup.RolloutFailed, fmt.Sprint(c.fails))
+			if c.fails {
+				detail := p.s.lastReplicaProblem(p.s.Child(key(appName, "web.1")), p.s.Child(key(appName, "web.2"))).Detail
+				p.want(fmt.Sprintf("%q has the remedy", detail), strings.Contains(detail, remedy), "true")
+			}
+		})
+	}
+}
+
 func TestAddedChildCannotBreakTheDependencyOfAnEmptySet(t *testing.T) {
 	p := newPlayer(t, format.Version)
 	p.run("nodes n1")

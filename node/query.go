@@ -141,6 +141,7 @@ func (s *server) query(state *fsm.State, q backend.Query, leader sup.NodeName) (
 		a.Changes = changes
 		a.AddWarnings(slices.Concat(
 			warning.List(warning.Drift, state.Apart(q.Manifest.Name, changes)...),
+			warning.List(warning.Drift, state.LastReplicaWarnings(q.Manifest, changes)...),
 			warning.List(warning.SharedVolume, admission.OneOffWarnings(state, q.Manifest, changes)...),
 			warning.List(warning.Placement, state.PlacementWarnings(q.Manifest)...),
 			warning.List(warning.DataLoss, state.CheckpointWarnings(q.Manifest)...)))
