@@ -68,6 +68,9 @@ func (f frame) send(socket int) error {
 		if err == nil {
 			data, rights = data[n:], nil
 		} else if !errors.Is(err, unix.EINTR) {
+			if len(data) < 4+len(body) { // the next frame would be read as the rest of this one
+				_ = unix.Shutdown(socket, unix.SHUT_WR)
+			}
 			return os.NewSyscallError("sendmsg", err)
 		}
 	}

@@ -63,6 +63,24 @@ func TestFrameCarriesDescriptors(t *testing.T) {
 	}
 }
 
+func TestNothingFollowsAPartOfAFrame(t *testing.T) {
+	_, err := readSent(t, func(socket int) error {
+		if err := errors.Join(unix.SetNonblock(socket, true), unix.SetsockoptInt(socket, unix.SOL_SOCKET, unix.SO_SNDBUF, 4096)); err != nil {
+			return err
+		}
+		if err := (frame{Put: "large", Data: make([]byte, 1<<17)}).send(socket); !errors.Is(err, unix.EAGAIN) {
+			t.Errorf("sending more than the socket holds returned %v, want EAGAIN", err)
+		}
+		if err := (frame{Dismiss: true}).send(socket); !errors.Is(err, unix.EPIPE) {
+			t.Errorf("sending the next frame returned %v, want EPIPE", err)
+		}
+		return nil
+	})
+	if !errors.Is(err, io.EOF) {
+		t.Errorf("the receiver got %v, want EOF", err)
+	}
+}
+
 func FuzzReadFrame(f *testing.F) {
 	f.Add([]byte("\x00\x00\x00\x04\xa1\x01\x61a"))
 	f.Add([]byte("\x00\x00\x00\x04\xa1\x01"))
