@@ -76,9 +76,10 @@ export function summarize(events, limit) {
     if (repeated) {
       line.times++;
     } else if (!line || Date.parse(line.since) - Date.parse(event.time) > burstGap) {
-      if (lines.length === limit) {
+      if (lines.length >= limit) {
         if (lines.every((l) => Date.parse(l.since) - Date.parse(event.time) > burstGap)) break;
-        continue; // the bursts that are listed must be counted to their end
+        // The listed bursts are counted to their end. A node's event may be their cause, so it gets an extra line.
+        if (event.child || lines.length === 2 * limit) continue;
       }
       line = { event, children: new Set(), times: 1 };
       lines.push(line);
