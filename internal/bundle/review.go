@@ -21,7 +21,7 @@ const (
 	// maxNamed bounds the entries that a message names.
 	maxNamed = 5
 
-	exposure = "every user of every node can read a bundle"
+	exposure = "other users of a node may be able to read a bundle"
 )
 
 var (

@@ -43,24 +43,29 @@ func admitted(path string) (uids []uint32) {
 }
 
 // Share lets users enter a directory of the node with the given permissions for others. Of the pool's accounts, it
-// admits only who, and those that it has admitted before. Both p and who may be nil.
+// admits only who, and those that it has admitted before. A closed directory stays closed to the host's other users
+// until who is one of them, or a container, because those can change their user. Both p and who may be nil.
 func (p *Pool) Share(dir string, others fs.FileMode, who *Credentials) error {
 	if p == nil {
 		return os.Chmod(dir, 0o700|others<<3|others)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	uids, allow := admitted(dir), uint16(others)
+	info, err := os.Stat(dir)
+	if err != nil {
+		return err
+	}
+	uids, allow, outsiders := admitted(dir), uint16(others), uint16(others)
 	if p.Has(who) {
-		uids = append(uids, who.UID)
+		uids, outsiders = append(uids, who.UID), uint16(info.Mode()&others)
 	}
 	slices.Sort(uids)
 	entries := []aclEntry{{Tag: tagOwner, Permissions: 7}}
 	for _, uid := range slices.Compact(uids) {
 		entries = append(entries, aclEntry{tagUser, allow, uid})
 	}
-	entries = append(entries, aclEntry{Tag: tagOwningGroup, Permissions: allow}, aclEntry{Tag: tagGroup, ID: p.gid},
-		aclEntry{Tag: tagMask, Permissions: allow}, aclEntry{Tag: tagOther, Permissions: allow})
+	entries = append(entries, aclEntry{Tag: tagOwningGroup, Permissions: outsiders}, aclEntry{Tag: tagGroup, ID: p.gid},
+		aclEntry{Tag: tagMask, Permissions: allow}, aclEntry{Tag: tagOther, Permissions: outsiders})
 	stored, _ := binary.Append(binary.LittleEndian.AppendUint32(nil, aclVersion), binary.LittleEndian, entries) // the type is fixed
 	if err := unix.Setxattr(dir, aclAttribute, stored, 0); err != nil {
 		return fmt.Errorf("close %s to other apps with an access control list: %w", dir, err)

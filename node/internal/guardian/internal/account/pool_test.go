@@ -106,6 +106,25 @@ func TestSharedDirectoryAdmitsOnlyItsApps(t *testing.T) {
 	}
 }
 
+func TestBundleOfAnAppIsClosedToOtherUsersUntilOneRunsIt(t *testing.T) {
+	h := newTestHost(t)
+	p := h.open()
+	app, local := h.credentials(p, "a"), &Credentials{UID: 4242, GID: 4242}
+	expect.NoError(t, os.Chmod(h.dir+"/files", 0o700)) // as it is unpacked
+	for i, step := range []struct {
+		runs   *Credentials
+		isOpen bool
+	}{{app, false}, {app, false}, {local, true}, {app, true}} {
+		if err := p.Share(h.dir+"/files", 0o5, step.runs); err != nil {
+			t.Skipf("needs access control lists: %v", err)
+		}
+		expect.NoError(t, h.run(app, "cd files; ls"))
+		if err := h.run(local, "cd files; ls"); (err == nil) != step.isOpen {
+			t.Errorf("after start %d, a local user reads with the result %v; want access = %t", i+1, err, step.isOpen)
+		}
+	}
+}
+
 func TestAdoptionStaysInTheDirectory(t *testing.T) {
 	h := newTestHost(t)
 	p := h.open()
