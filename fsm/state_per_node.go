@@ -27,6 +27,11 @@ func (sv *supervisor) perNodeSets() iter.Seq[*sup.ChildSpec] {
 	}
 }
 
+// hasPerNodeSet reports whether the supervisor has adopted a per-node set with this ID.
+func (sv *supervisor) hasPerNodeSet(id sup.ChildID) bool {
+	return slices.ContainsFunc(sv.record.Spec.EmptySets, func(e sup.EmptySet) bool { return isPerNodeSet(e) && e.Spec.ID == id })
+}
+
 // ordinaryChildren counts the children that are not members of per-node sets.
 func (sv *supervisor) ordinaryChildren() int {
 	n := sv.children.Len()

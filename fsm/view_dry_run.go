@@ -81,11 +81,12 @@ func (s *State) AddValues(spec *sup.Spec, changes []sup.Change) {
 }
 
 // PlacementWarnings names the replica sets that local_first would put on one node although
-// several are eligible, and the children whose per_node would leave them without a running copy.
+// several are eligible, the per-node sets without a node, and a new one whose failure would leave no old copy.
 func (s *State) PlacementWarnings(spec *sup.Spec) (warnings []string) {
-	for _, k := range s.perNodeConversions(spec) {
-		warnings = append(warnings, fmt.Sprintf("changing per_node stops every copy of %s before the new ones start; "+
-			"if they fail and the old ones do not return, run `supnode rollback %s`", k, k.Supervisor))
+	if set, removed := s.removedBeforeNewSet(spec); removed != "" {
+		warnings = append(warnings, fmt.Sprintf("the new per_node set %s starts after the old copies of %s are removed, "+
+			"and they do not return if it fails; in that case, run `supnode rollback %s`",
+			spec.Name.Sub(set), spec.Name.Sub(removed), spec.Name))
 	}
 	for m := range levels(spec) {
 		for _, c := range m.Children {
@@ -108,25 +109,30 @@ func (s *State) PlacementWarnings(spec *sup.Spec) (warnings []string) {
 	return warnings
 }
 
-// perNodeConversions returns the running children and sets for which a manifest turns per_node on or off.
-// A rollout does not pair their old copies with the new ones.
-func (s *State) perNodeConversions(spec *sup.Spec) (converted []sup.Key) {
+// removedBeforeNewSet returns the first per-node set that a manifest adds, and the first running child or set that it
+// removes, or two empty IDs. Members start only once the manifest is adopted, when no removed child can return (S50a).
+func (s *State) removedBeforeNewSet(spec *sup.Spec) (set, removed sup.ChildID) {
 	sv := s.supervisors.Get(spec.Name)
 	if sv == nil {
-		return nil
+		return "", ""
 	}
-	perNode := map[sup.ChildID]bool{}
-	for i := range spec.Children {
-		perNode[spec.Children[i].ManifestID()] = spec.Children[i].PerNode
+	stays := map[sup.ChildID]bool{}
+	for _, c := range spec.Children {
+		isNewSet := declaresSet(c) && c.Schedule == nil && !sv.hasPerNodeSet(c.ID)
+		if isNewSet {
+			set = cmp.Or(set, c.ID)
+		}
+		stays[c.ManifestID()] = !isNewSet
+	}
+	if set == "" {
+		return "", ""
 	}
 	for c := range sv.children.All() {
-		id := c.Spec.ManifestID()
-		if next, declared := perNode[id]; declared && next != c.Spec.PerNode && c.Phase == Running && c.Schedule == nil {
-			converted = append(converted, sup.Key{Supervisor: spec.Name, Child: id})
-			delete(perNode, id)
+		if id := c.Spec.ManifestID(); !stays[id] && c.Phase == Running && c.Schedule == nil && !c.Spec.OneOff {
+			return set, id
 		}
 	}
-	return converted
+	return "", ""
 }
 
 // overflow returns the children of a manifest that max_per_node is certain to leave without a
