@@ -61,6 +61,8 @@ func writeStatusManifests(c *harness.Cluster, app, script string) {
 	const backoff = "backoff: {initial: 1s, max: 2s, jitter: 0}"
 	worker := child("worker", script, backoff) // the rollout itself would revert a replica that crashes
 	migration := child("migration", "sleep 14; touch APP.migrated; "+idle, "ready: {after: 16s}")
+	// With the worker's program, it would succeed a removed worker, and the other new children would start after it.
+	migration = strings.Replace(migration, "/bin/sh", "/bin/bash", 1)
 	write("old", app, web, child("worker", idle, backoff))
 	write("replicas", app, web, child("worker", script, "count: 1, "+backoff), migration)
 	write("new", app, web, worker, migration)
