@@ -143,7 +143,7 @@ func setsScale(g *scenario) {
 		}
 		switch {
 		case p == nil:
-		case g.edited && set.Supervisor != appName:
+		case g.edited && p.Code == sup.CodeConflict && strings.Contains(p.Detail, "which is not in the manifest"):
 			// The scale would remove a child that was added manually (live-change.md, Limits).
 		case p.Code == sup.CodeDuplicateChild && strings.HasPrefix(string(p.Child), string(set.Child)+"."):
 			// Another child has the ID of a new replica, and IDs are unique (S31).
@@ -153,9 +153,9 @@ func setsScale(g *scenario) {
 			g.Fatalf("cannot scale %s to %d: %s", set, n-1, p.Detail)
 		}
 		for _, ch := range changes {
-			k, _ := appName.Sub(ch.Child).Parent()
-			// Members follow the nodes (placement.md, Run a child on every node). Not judged: manual changes.
-			if ch.Action == sup.ChangeStop && !belongsToSet(k, set) && !g.edited && !k.Child.IsMember() {
+			k, _ := topLevel(set.Supervisor).Sub(ch.Child).Parent()
+			// Members follow the nodes (placement.md, Run a child on every node).
+			if ch.Action == sup.ChangeStop && !belongsToSet(k, set) && !k.Child.IsMember() {
 				g.Fatalf("scaling %s would stop %s", set, k)
 			}
 		}

@@ -28,24 +28,43 @@ func (s *State) ScaleBase(c *Scale) (*ApplyManifest, *sup.Problem) {
 			return nil, c.conflict("a rollout is in progress; wait for it with `supnode wait %s`, or cancel it", n)
 		}
 	}
-	// The apply makes each subtree on the path match its declaration.
-	for _, sub := s.parent(c.Set.Supervisor); sub != nil; _, sub = s.parent(sub.Key.Supervisor) {
-		sv := s.subtree(sub)
-		declared := keySet{}.add(sv.record.Name, sub.Spec.Supervisor)
-		for child := range sv.children.All() {
-			if !declared[child.Key] && !child.Spec.OneOff && !sv.record.hasTemplate() {
-				return nil, c.conflict("that would remove %s, which is not in the manifest; declare or terminate it first", child.Key)
-			}
-		}
+	apply := &ApplyManifest{Spec: s.currentSpec(s.supervisors.Get(top)), Home: s.Home(top), IfMatch: s.ETag(top), Force: c.Force}
+	if child := s.undeclaredInScale(c.Set.Supervisor, &apply.Spec); child != nil {
+		return nil, c.conflict("that would remove %s, which is not in the manifest; declare or terminate it first", child.Key)
 	}
 	if p := s.checkScaleDown(c); p != nil {
 		return nil, p
 	}
-	apply := &ApplyManifest{Spec: s.currentSpec(s.supervisors.Get(top)), Home: s.Home(top), IfMatch: s.ETag(top), Force: c.Force}
 	if s.has(feature.PartialApplies) {
 		apply.Scaled = new(c.Set)
 	}
 	return apply, nil
+}
+
+// undeclaredInScale returns a manually added child that a scale in supervisor n would remove, or nil. The apply makes
+// each subtree on the path match its declaration, and so each one that base rolls back after a failed apply.
+func (s *State) undeclaredInScale(n sup.Name, base *sup.Spec) *Child {
+	var subs []*Child
+	for _, sub := s.parent(n); sub != nil; _, sub = s.parent(sub.Key.Supervisor) {
+		subs = append(subs, sub)
+	}
+	changes, _ := s.Changes(base) // the apply reports a problem
+	for _, change := range changes {
+		k, _ := base.Name.Sub(change.Child).Parent()
+		if _, sub := s.parent(k.Supervisor); sub != nil && change.Action == sup.ChangeStop && !slices.Contains(subs, sub) {
+			subs = append(subs, sub)
+		}
+	}
+	for _, sub := range subs {
+		sv := s.subtree(sub)
+		declared := keySet{}.add(sv.record.Name, sub.Spec.Supervisor)
+		for child := range sv.children.All() {
+			if !declared[child.Key] && !child.Spec.OneOff && !sv.record.hasTemplate() {
+				return child
+			}
+		}
+	}
+	return nil
 }
 
 // checkScaleDown refuses a scale whose rollout would fail at once, because it would keep only
