@@ -37,8 +37,7 @@ func revisionsNameTheirAuthors(g *scenario, e Entry) func(Applied) {
 				continue // Not judged: an apply that was queued in a format without authors.
 			}
 			if !slices.ContainsFunc(g.submitted[r.By], func(spec *sup.Spec) bool {
-				// Not judged: the manifest of the first revision. If a request ends the wait for the start
-				// (S12a, S55), that revision is reconstructed from the children.
+				// The first revision may be reconstructed from the children (S12a).
 				return spec == nil || r.Number == 1 || len(g.s.expanded(spec).Diff(*g.s.expanded(r.manifest()))) == 0
 			}) {
 				g.Fatalf("revision %d has the author %q, who did not submit it", r.Number, r.By)

@@ -64,6 +64,7 @@ func stateLasts(g *scenario, e Entry) func(Applied) {
 		c := g.s.Child(k)
 		finishing[k] = c != nil && (g.mayEndForGood(c, e) || c.NewArgs) || g.mayFailFirstStart(c, e)
 	}
+	retained := slices.Collect(t.removed.keys())
 	inFirstStart, enforced := g.pathsInFirstStart(), g.s.has(feature.LastingState)
 	report := func(mark string, k sup.Key) {
 		if enforced {
@@ -74,14 +75,13 @@ func stateLasts(g *scenario, e Entry) func(Applied) {
 	return func(Applied) {
 		after, argumentsAfter := savedStates(g.s), keysWithArguments(g.s)
 		for k, was := range before {
-			// A failed first start leaves nothing new behind (S31). Not judged: which of two checkpoints stays
-			// if a path has had children with different behaviors.
-			exempt := deletable[k] || g.provisional[k] || len(was) > 1 && len(after[k]) > 0
-			if !exempt && slices.ContainsFunc(was, func(kept *Kept) bool { return !containsState(after[k], kept) }) {
+			exempt := deletable[k] || g.provisional[k] // a failed first start leaves nothing new behind (S31)
+			isLost := func(kept *Kept) bool { return !containsState(after[k], kept) && !g.isSuperseded(retained, kept, was) }
+			if !exempt && slices.ContainsFunc(was, isLost) {
 				report(checkpointLostInFormat11, k)
 			}
 		}
-		// The keys of an app whose first start has failed are as new as the app (S31).
+		// The keys of an app whose first start has failed are as new as the app (saved-state.md, What deletes state).
 		undone := inFirstStart[sup.Key{}] && g.s.trees.Get(appName) == nil
 		for k := range arguments {
 			if !argumentsAfter[k] && !deletable[k] && !finishing[k] && !undone {
@@ -93,6 +93,27 @@ func stateLasts(g *scenario, e Entry) func(Applied) {
 			g.checkCheckpointsHaveReturned()
 		}
 	}
+}
+
+// isSuperseded reports whether kept was retained, and another of its path's checkpoints is now retained for the same
+// behavior (saved-state.md, Retained state).
+func (g *scenario) isSuperseded(retained []*detachedCheckpoint, kept *Kept, ofPath []*Kept) bool {
+	i := slices.IndexFunc(retained, func(d *detachedCheckpoint) bool { return d.Kept == kept })
+	if i < 0 {
+		return false
+	}
+	now := retainedFor(g.s, retained[i].Key, retained[i].Behavior)
+	return now != nil && containsState(ofPath, now)
+}
+
+// retainedFor returns the checkpoint that the next child with a path and a behavior gets back, or nil.
+func retainedFor(s *State, k sup.Key, behavior string) *Kept {
+	for d := range cmp.Or(s.trees.Get(topLevel(k.Supervisor)), &tree{}).removed.keys() {
+		if d.Key == k && d.Record == nil && (d.Behavior == behavior || d.Behavior == "") {
+			return d.Kept
+		}
+	}
+	return nil
 }
 
 // isDeletionAllowed reports whether e writes the state at k, or has one of the listed reasons to delete it.

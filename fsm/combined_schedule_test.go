@@ -72,8 +72,7 @@ func runsAreExact(g *scenario, e Entry) func(Applied) {
 	for _, c := range before {
 		blocked[c.Key] = !g.s.MayAdvance(c)
 	}
-	// A node that cannot start the command at all costs no attempt (S18). Not judged: the spec of such
-	// a run, which may count as not yet begun.
+	// A node that cannot start the command at all costs no attempt, and the run may take a new spec (S18).
 	unfit := slices.ContainsFunc(e.Commands, func(c Command) bool { return c.Report != nil && (c.Report.Unfit || c.Report.Undecodable) })
 	return func(a Applied) {
 		for _, old := range before {

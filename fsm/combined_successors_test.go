@@ -78,6 +78,9 @@ func deploysKeepAVersion(g *scenario, e Entry) func(Applied) {
 
 func newDeploy(sv *supervisor, before []*Child) *deploy {
 	d := &deploy{id: sv.record.Rollout.ID, next: sv.record.Op.Next.Children, before: map[sup.Key]bool{}}
+	if template := sv.record.Op.Next.ChildTemplate; template != nil {
+		d.next = []sup.ChildSpec{*template}
+	}
 	for _, c := range before {
 		d.before[c.Key] = true
 		now := sv.children.Get(c.Key.Child)

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"io"
 	"math"
 	"reflect"
@@ -56,12 +57,13 @@ func checkSalvage(t *scenario, s *State) {
 			if c.Spec.Restart == sup.Temporary || c.Why == WhyTerminate {
 				continue
 			}
+			want := cmp.Or(c.Kept, retainedFor(s, c.Key, c.Spec.Behavior)) // it may not have started since its behavior changed
 			switch kept, p := f.state.Checkpoint(c.Key); {
 			case p != nil:
 				t.Fatalf("Checkpoint(%s) failed after the salvage: %v; the losses are %q", c.Key, p, losses)
-			case !c.IsSupervisor() && !reflect.DeepEqual(kept.settled(), c.Kept.settled()):
+			case !c.IsSupervisor() && !reflect.DeepEqual(kept.settled(), want.settled()):
 				t.Fatalf("Checkpoint(%s) = %+v after the salvage, want %+v; the losses are %q",
-					c.Key, kept, c.Kept, losses)
+					c.Key, kept, want, losses)
 			}
 		}
 	}
