@@ -44,7 +44,8 @@ func (s *State) Upgradable(to *Upgrade, servers ...sup.NodeName) *sup.Problem {
 func (s *State) checkUpgrade(to *Upgrade, servers []sup.NodeName) *sup.Problem {
 	older := s.older(to.Version)
 	for _, name := range servers {
-		if s.Node(name) == nil {
+		n, disk := s.Node(name), newestDiskID(s.servers, name)
+		if n == nil || !n.Live() && disk != "" && disk != n.ID { // a new disk may have come with an older program
 			older = append(older, sup.NodeReason{Node: name, Reason: "it has not joined yet"})
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/internal/format"
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 // E1: the supported version of a server that has not joined is unknown, and the upgrade entry alone
@@ -17,6 +18,23 @@ func TestUpgradeWaitsForEveryServer(t *testing.T) {
 	}
 	if p := w.s.Upgradable(&Upgrade{Version: format.Version}, "n1", "n2"); p == nil || p.Node != "n2" {
 		t.Errorf("n2 has not joined yet: %v", p)
+	}
+}
+
+func TestUpgradeWaitsForTheNewDiskOfAServer(t *testing.T) {
+	p := newPlayer(t, format.Version-1)
+	p.run("nodes n1 n2 | down n2")
+	servers := []Server{{Node: "n1", ID: p.s.Node("n1").ID}, {Node: "n2", ID: p.s.Node("n2").ID}}
+	upgradable := func() *sup.Problem {
+		p.apply(Command{Servers: &Servers{List: servers}})
+		return p.s.Upgradable(&Upgrade{Version: format.Version}, "n1", "n2")
+	}
+	if problem := upgradable(); problem != nil {
+		t.Errorf("n2 is down, but supports the version: %v", problem)
+	}
+	servers = append(servers, Server{Node: "n2", ID: "new"})
+	if problem := upgradable(); problem == nil || problem.Node != "n2" {
+		t.Errorf("the new disk of n2 has not joined yet: %v", problem)
 	}
 }
 

@@ -27,7 +27,7 @@ func (s *State) text(format string, args ...any) string {
 // forDisplay returns a read-only view of the members that uses the current wording, for messages
 // that are not stored.
 func (s *State) forDisplay() *State {
-	return &State{version: format.Version, members: s.members, byName: s.byName}
+	return &State{version: format.Version, members: s.members, byName: s.byName, servers: s.servers}
 }
 
 // renameVersion gives the cluster version its usual name in a message for display. The refusal that
