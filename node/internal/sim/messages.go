@@ -80,9 +80,12 @@ func (w *World) stopOrStartTraders(spec sup.Spec) {
 	case rec.Status == sup.StatusStopped:
 		starts := []fsm.Command{
 			{ResumeSupervisor: &fsm.ResumeSupervisor{Name: market}},
-			{StartSupervisor: &fsm.StartSupervisor{Spec: spec, KeepData: !w.mutant.is("start_drops_keys")}},
+			{StartSupervisor: &fsm.StartSupervisor{Spec: spec, KeepData: true}},
 			{ApplyManifest: &fsm.ApplyManifest{Spec: spec}},
 			{Rollback: &fsm.Rollback{Name: market, Revision: 1}},
+		}
+		if w.mutant.is("start_drops_keys") { // Apply refuses such a start, so a deletion stands in for it
+			l.operate(fsm.Command{Checkpoint: &fsm.Checkpoint{Key: w.traderKey(1), Forget: true}})
 		}
 		l.operate(starts[w.rng.IntN(len(starts))])
 	case w.calm || !w.percent(20):
