@@ -65,7 +65,7 @@ func TestSiteNavigatesAndSearches(t *testing.T) {
 			b.until("the search is ready", `document.activeElement.id === "mdbook-searchbar" && !document.querySelector(".searching")`)
 			b.keys("cloudflare")
 			b.sees("#mdbook-searchresults", "Run behind Cloudflare")
-			click(`#mdbook-searchresults a[href*="guides/https.html#run-behind"]`)
+			click(`#mdbook-searchresults a[href*="guides/https.html"][href*="#run-behind"]`)
 			arrive("run-behind-cloudflare-or-another-cdn")
 		})
 	}
