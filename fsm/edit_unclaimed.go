@@ -69,7 +69,10 @@ func (tx *txn) claimCheckpoint(sv *supervisor, c *Child) {
 // isFirstStart reports whether a failure would undo the addition of c: it or a sub-supervisor above it is in
 // the first start for which a request has asked, or Start is replacing its stopped top-level supervisor.
 func (s *State) isFirstStart(c *Child) bool {
-	isBeingAdded := func(c *Child) bool { return !c.Started() && !s.Supervisor(c.Key.Supervisor).starting() }
+	isBeingAdded := func(c *Child) bool {
+		parent := s.Supervisor(c.Key.Supervisor)
+		return !c.Started() && !parent.starting() && !parent.stopping() // a stop may have interrupted a restart
+	}
 	t := s.trees.Get(topLevel(c.Key.Supervisor))
 	return t != nil && t.Stopped != nil && !t.continues() || s.findUpwards(c, isBeingAdded) != nil
 }
