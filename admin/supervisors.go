@@ -44,7 +44,7 @@ type describeSupervisor struct {
 	param.Reading
 	Supervisor sup.Name `path:"sup"`
 	Brief      bool     `query:"brief" doc:"Omit the health, the progress, the retained state and the advice, whose cost grows with the number of children."`
-	StateOf    string   `query:"state_of" maxLength:"4096" doc:"A path below the supervisor, such as carts/alice. has_state then describes that path, which need not have a child."`
+	StateOf    string   `query:"state_of" maxLength:"4096" doc:"A path below the supervisor, such as carts/alice. has_state then describes that path, which need not have a child. The retained state names only that path and its replicas."`
 }
 
 type created[T any] struct {

@@ -56,17 +56,19 @@ children:
 	}
 }
 
-// The set has more replicas than the server names at once.
+// Each set has more replicas than the server names at once.
 func TestRemoveDeletesTheRetainedStateOfASet(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
 	s.run(0, "apply", "--watch", "0", s.write("pool.yaml", `name: pool
 children:
   - {id: w, count: 12, command: /bin/sleep, args: ["1000"]}
-  - {id: ww, count: 1, command: /bin/sleep, args: ["1000"]}
+  - {id: ww, count: 11, command: /bin/sleep, args: ["1000"]}
 `))
 	state := s.write("state", "1")
-	s.run(0, "children", "checkpoint", "put", "pool", "ww.1", state)
+	for n := 1; n <= 11; n++ {
+		s.run(0, "children", "checkpoint", "put", "pool", fmt.Sprint("ww.", n), state)
+	}
 	for n := 1; n <= 12; n++ {
 		s.run(0, "children", "checkpoint", "put", "pool", fmt.Sprint("w.", n), state)
 	}
@@ -79,7 +81,22 @@ children:
 		t.Errorf("rm --yes pool/w said %q, want 12 deletions", said)
 	}
 	if said := s.run(0, "show", "pool"); strings.Contains(said, "pool/w.") || !strings.Contains(said, "pool/ww.1") {
-		t.Errorf("show pool said %q, want only the state of pool/ww.1", said)
+		t.Errorf("show pool said %q, want only the state of pool/ww", said)
 	}
 	s.run(1, "rm", "--yes", "pool/w")
+}
+
+func TestApplyUpdatesAStoppedReplicaWithoutARestart(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, "")
+	const manifest = `{name: pool, children: [{id: w, count: 2, command: /bin/sleep, args: ["%d"]}]}`
+	s.run(0, "apply", "--watch", "0", s.write("pool.yaml", fmt.Sprintf(manifest, 1000)))
+	s.run(0, "stop", "pool/w.2")
+	file := s.write("pool.yaml", fmt.Sprintf(manifest, 2000))
+	for _, flag := range []string{"--dry-run", "--watch=0"} {
+		said := strings.Join(strings.Fields(s.run(0, "apply", flag, file)), " ")
+		if !strings.Contains(said, "restart w.1") || !strings.Contains(said, "set w.2") {
+			t.Errorf("apply %s said %q, want a restart of only w.1", flag, said)
+		}
+	}
 }

@@ -175,6 +175,7 @@ func (p plannedStop) checkLastReplica() {
 			return
 		case !remains(x), x.passive(), shrinks && x.Spec.PerNode:
 		case isLeaving && (x.isDown() || s.lacksNode(x)):
+		case p.why == whyChange && !p.isRevert() && !shrinks && s.staysStopped(x):
 		default:
 			awaited = x
 		}

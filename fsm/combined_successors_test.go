@@ -64,7 +64,7 @@ func deploysKeepAVersion(g *scenario, e Entry) func(Applied) {
 					continue
 				}
 				delete(g.deploys, n)
-				// The stop of a supervisor removes the children that have stopped (S50a).
+				// A stopping supervisor has no children to judge.
 				if rec.Rollout != nil && rec.Rollout.ID == d.id && rec.Status == sup.StatusRunning && rec.Op == nil {
 					d.checkOutcome(g, sv)
 				}

@@ -96,6 +96,7 @@ func (g *generator) changes(n sup.Name) string {
 	}
 	before := children()
 	want, refused := g.s.Changes(&m.Spec)
+	want = g.s.ReportedChanges(n, want)
 	request := g.ask(Command{ApplyManifest: m})
 	disturbed := g.injectFault(n)
 	// Children are replaced in turn, and each may wait for a timer, as may the injected fault.
@@ -123,7 +124,7 @@ func (g *generator) changes(n sup.Name) string {
 	}
 	restarts := map[sup.ChildID]uint64{}
 	for _, c := range want {
-		if c.Action == sup.ChangeRestart && !before[c.Child].Halted { // a stopped child only takes its spec (S47)
+		if c.Action == sup.ChangeRestart {
 			restarts[c.Child] = 1
 		}
 	}

@@ -109,14 +109,3 @@ func (tx *txn) dropParked(sv *supervisor, c *Child) {
 	c.Part = partGone
 	tx.drop(sv, c, tx.removedByApply(c.Key))
 }
-
-// abandonParked removes the parked children of a supervisor that is about to stop, because its next start would
-// run them beside their successors.
-func (tx *txn) abandonParked(sv *supervisor) {
-	if !sv.inRollingUpdate() {
-		return
-	}
-	for _, c := range sv.parkedChildren() {
-		tx.dropParked(sv, c)
-	}
-}

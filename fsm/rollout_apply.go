@@ -256,7 +256,7 @@ func (s *State) applyOutcome(n sup.Name, op *Op) *Outcome {
 	var consequence string
 	switch {
 	case op.Problem == nil:
-		return &Outcome{Supervisor: n, Changes: op.Changes}
+		return &Outcome{Supervisor: n, Changes: s.ReportedChanges(n, op.Changes)}
 	case op.Problem.Code == sup.CodeRolloutCancelled:
 		consequence = "; children that were already replaced keep their new specs"
 	case op.Early:

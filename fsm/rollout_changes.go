@@ -2,6 +2,8 @@ package fsm
 
 import (
 	"cmp"
+	"slices"
+	"strings"
 
 	"github.com/supnode/supnode/internal/format"
 	"github.com/supnode/supnode/internal/format/feature"
@@ -66,4 +68,28 @@ func (s *State) changes(sv *supervisor, spec *sup.Spec) ([]sup.Change, *sup.Prob
 		}
 	}
 	return changes, nil
+}
+
+// ReportedChanges returns the changes of an apply to supervisor n as users see them: a child that stays stopped
+// takes its new spec without a restart (S47).
+func (s *State) ReportedChanges(n sup.Name, changes []sup.Change) []sup.Change {
+	changes = slices.Clone(changes)
+	for i, ch := range changes {
+		if ch.Action != sup.ChangeRestart {
+			continue
+		}
+		if c := s.Child(changedKey(n, ch)); c != nil && s.staysStopped(c) {
+			changes[i].Action = sup.ChangeSet
+		}
+	}
+	return changes
+}
+
+// changedKey returns the child that a change of supervisor n refers to, possibly as ID/CHILD.
+func changedKey(n sup.Name, ch sup.Change) sup.Key {
+	if !strings.Contains(string(ch.Child), "/") {
+		return sup.Key{Supervisor: n, Child: ch.Child}
+	}
+	k, _ := n.Sub(ch.Child).Parent()
+	return k
 }

@@ -122,6 +122,8 @@ func TestOldChildGoesOnlyForItsSuccessor(t *testing.T) {
 			"deploy | leader | = web:stopping | until db | = db:starting web:stopped | finish | = db web.1 web.2"},
 		"a volume that was handed over keeps it away": {"old=a{'volumes': ['data']} db=b web=c", "db=b{'volumes': ['data']} web=d",
 			"deploy | " + fails("web") + "finish | = db web"},
+		"a resume runs one of them": {"old=a web=b", "web=c new=d{'after': ['web']}",
+			"deploy | until web | = old:stopped web:restarting | stop app | finish | resume app | finish | = old web"},
 		"a resume does not run both": {"old=a", "new=b{'update': <'min_healthy_time': '1m'>}", "deploy | finish | stop app | finish | resume app | finish | = new"},
 
 		"a stopped child stays stopped":                {"db=a", "db=b", "halt app/db | finish | deploy | finish | = db:stopped | rollout succeeded"},
@@ -204,35 +206,20 @@ func TestApplySaysHowToStartAStoppedChild(t *testing.T) {
 	}
 }
 
-func TestDryRunPredictsTheFailureAtTheLastReplica(t *testing.T) {
-	for name, c := range map[string]struct {
-		before, after string
-		fails         bool
-	}{
-		"one replica serves":        {"web=a{'count': 2}", "web=b{'count': 2}", true},
-		"two replicas serve":        {"web=a{'count': 3}", "web=b{'count': 3}", false},
-		"max_parallel allows it":    {"web=a{'count': 2}", "web=b{'count': 2, 'update': <'max_parallel': 2>}", false},
-		"the apply leaves it alone": {"web=a{'count': 2} db=a", "web=a{'count': 2} db=b", false},
+func TestApplyBesideAStoppedReplica(t *testing.T) {
+	const two, halt = "web=a{'count': 2}", "halt app/web.1 | finish | "
+	for name, c := range map[string]struct{ before, after, script string }{
+		"the other is replaced": {two, "web=b{'count': 2}", halt + "deploy | finish | = web.1:stopped web.2 | rollout succeeded"},
+		"also beside a silent node": {two, "web=b{'count': 2}",
+			halt + "unresponsive n3 | deploy | finish | = web.1:stopped web.2 | rollout succeeded"},
+		"it returns if that fails": {two, "web=b{'count': 2}",
+			halt + "deploy | until web.2 | initfailed app/web.2 no | finish | = web.1:stopped web.2 | rollout failed"},
+		"it is not removed":   {two, "web=b{'count': 1}", halt + "deploy | finish | = web.1:stopped web.2 | rollout failed"},
+		"a restart leaves it": {two, "", halt + "roll | finish | rollout failed"},
+		"two others take turns": {"web=a{'count': 3}", "web=b{'count': 3, 'update': <'max_parallel': 2>}",
+			halt + "deploy | until web.2 | = web.1:stopped web.2:restarting web.3 | finish | rollout succeeded"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			const remedy = "`supnode restart app/web.2`"
-			p := newPlayer(t, format.Version)
-			p.run("nodes n1")
-			p.ask(Command{ApplyManifest: &ApplyManifest{Spec: shortManifest(t, c.before)}})
-			p.run("finish | advance 1m | halt app/web.2 | finish")
-			spec := shortManifest(t, c.after)
-			changes, _ := p.s.Changes(&spec)
-			warnings := strings.Join(p.s.LastReplicaWarnings(&spec, changes), "\n")
-			p.want(fmt.Sprintf("%q has the remedy", warnings), strings.Contains(warnings, remedy), fmt.Sprint(c.fails))
-
-			p.ask(Command{ApplyManifest: &ApplyManifest{Spec: spec}})
-			p.run("finish")
-			p.want("failed", p.s.Supervisor(appName).Rollout.Status == sup.RolloutFailed, fmt.Sprint(c.fails))
-			if c.fails {
-				detail := p.s.lastReplicaProblem(p.s.Child(key(appName, "web.1")), p.s.Child(key(appName, "web.2"))).Detail
-				p.want(fmt.Sprintf("%q has the remedy", detail), strings.Contains(detail, remedy), "true")
-			}
-		})
+		t.Run(name, func(t *testing.T) { playReshape(t, c.before, c.after, c.script) })
 	}
 }
 

@@ -105,10 +105,13 @@ func (sv *supervisor) unpairedToUndo() (undo []*Child) {
 	return undo
 }
 
-// returnParked brings back the parked children at the end of a failed apply. A child is removed instead if it
-// would run beside one that may have taken over its work.
+// returnParked brings back the parked children at the end of a failed or interrupted apply. A child is removed instead
+// if it would run beside one that may have taken over its work.
 func (tx *txn) returnParked(sv *supervisor) {
-	undoIsUnfinished := len(sv.unpairedToUndo()) > 0 // a newer apply has ended the wait for a lost node
+	if !sv.inRollingUpdate() {
+		return
+	}
+	undoIsUnfinished := len(sv.unpairedToUndo()) > 0 // a stop or a newer apply does not wait for it
 	for _, c := range sv.parkedChildren() {
 		claims := claimsOf(sv.record.Name, c.Spec)
 		isHandedOver := slices.ContainsFunc(sv.record.Op.Handovers, func(h Handover) bool {

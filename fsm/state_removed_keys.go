@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
@@ -89,13 +90,30 @@ func (s *State) countSupervisors(top sup.Name) int {
 }
 
 // RetainedKeys describes the largest removed supervisors at or below n whose keys are retained.
-func (s *State) RetainedKeys(n sup.Name) (list []sup.RetainedKeys) {
+func (s *State) RetainedKeys(n sup.Name) []sup.RetainedKeys {
+	return s.retainedKeys(n, anyPath)
+}
+
+func anyPath(sup.Name) bool { return true }
+
+// RetainedAt is like the lists of Info(n), but has only what is at or below a path or one of its replicas.
+func (s *State) RetainedAt(n, path sup.Name) ([]sup.RetainedKeys, []sup.RetainedCheckpoints) {
+	selected := func(other sup.Name) bool {
+		rest, isBelow := strings.CutPrefix(string(other), string(path))
+		suffix, _, _ := strings.Cut(rest, "/")
+		set, _ := splitReplicaID(sup.ChildID(string(path) + suffix))
+		return isBelow && (suffix == "" || string(set) == string(path))
+	}
+	return s.retainedKeys(n, selected), s.retainedCheckpoints(n, selected)
+}
+
+func (s *State) retainedKeys(n sup.Name, selected func(sup.Name) bool) (list []sup.RetainedKeys) {
 	t := s.trees.Get(topLevel(n))
 	if t == nil {
 		return nil
 	}
 	for r := range t.removed.All() {
-		if !r.id.unclaimed && within(r.id.path, n) {
+		if !r.id.unclaimed && within(r.id.path, n) && selected(r.id.path) {
 			list = append(list, sup.RetainedKeys{Supervisor: r.id.path, Behavior: r.id.behavior, Keys: r.keys.Len(), Bytes: r.keys.bytes})
 		}
 	}
@@ -106,16 +124,20 @@ func (s *State) RetainedKeys(n sup.Name) (list []sup.RetainedKeys) {
 // maxNamedChildren bounds RetainedCheckpoints.Children.
 const maxNamedChildren = 10
 
-// retainedCheckpoints describes the largest groups of unclaimed checkpoints at or below n.
-func (s *State) retainedCheckpoints(n sup.Name) (list []sup.RetainedCheckpoints) {
+// retainedCheckpoints describes the largest groups of unclaimed checkpoints at or below n that have a
+// selected path. It names only such children.
+func (s *State) retainedCheckpoints(n sup.Name, selected func(sup.Name) bool) (list []sup.RetainedCheckpoints) {
 	t := s.trees.Get(topLevel(n))
 	if t == nil {
 		return nil
 	}
 	for r := range t.removed.All() {
-		if r.id.unclaimed && within(r.id.path, n) {
+		if !r.id.unclaimed || !within(r.id.path, n) {
+			continue
+		}
+		if ids := r.firstIDs(selected); len(ids) > 0 {
 			list = append(list, sup.RetainedCheckpoints{
-				Supervisor: r.id.path, Behavior: r.id.behavior, Children: r.firstIDs(), Count: r.keys.Len(), Bytes: r.keys.bytes,
+				Supervisor: r.id.path, Behavior: r.id.behavior, Children: ids, Count: r.keys.Len(), Bytes: r.keys.bytes,
 			})
 		}
 	}
@@ -123,13 +145,15 @@ func (s *State) retainedCheckpoints(n sup.Name) (list []sup.RetainedCheckpoints)
 	return list[:min(len(list), maxRetainedKeys)]
 }
 
-// firstIDs returns the IDs of up to maxNamedChildren children.
-func (r *removedTemplate) firstIDs() (ids []sup.ChildID) {
+// firstIDs returns the IDs of up to maxNamedChildren children at the selected paths.
+func (r *removedTemplate) firstIDs(selected func(sup.Name) bool) (ids []sup.ChildID) {
 	for d := range r.keys.All() {
 		if len(ids) == maxNamedChildren {
 			break
 		}
-		ids = append(ids, d.Key.Child)
+		if selected(r.id.path.Sub(d.Key.Child)) {
+			ids = append(ids, d.Key.Child)
+		}
 	}
 	return ids
 }
@@ -150,7 +174,7 @@ func (s *State) RetainedKeyWarnings(n sup.Name) (warnings []string) {
 }
 
 func (r *removedTemplate) unclaimedWarning() string {
-	first, others := r.id.path.Sub(r.firstIDs()[0]), ""
+	first, others := r.id.path.Sub(r.firstIDs(anyPath)[0]), ""
 	if more := r.keys.Len() - 1; more > 0 {
 		others = fmt.Sprintf(", as is that of %d more in %s", more, r.id.path)
 	}
@@ -180,7 +204,7 @@ func (s *State) UnevictableUsage() (bytes int64, stopped int, largest sup.Name) 
 		}
 		for r := range t.removed.All() {
 			if r.id.unclaimed { // the supervisor may be running, so its own path must not be offered for deletion
-				add(r.id.path.Sub(r.firstIDs()[0]), r.keys.bytes)
+				add(r.id.path.Sub(r.firstIDs(anyPath)[0]), r.keys.bytes)
 			} else {
 				add(r.id.path, r.keys.bytes)
 			}

@@ -45,50 +45,6 @@ func describeStopped(c *Child) string {
 	return fmt.Sprintf("child %s was stopped manually and stays stopped; to start it, run `supnode restart %[1]s`", c.Key)
 }
 
-// LastReplicaWarnings names the replicas at which an apply with these changes would fail, because all the
-// others of their set stay stopped (S52).
-func (s *State) LastReplicaWarnings(spec *sup.Spec, changes []sup.Change) (warnings []string) {
-	restarts, resized := keySet{}, keySet{}
-	for _, ch := range changes {
-		switch k := changedKey(spec.Name, ch); ch.Action {
-		case sup.ChangeRestart:
-			restarts[k] = true
-		case sup.ChangeStart, sup.ChangeStop:
-			set, _ := splitReplicaID(k.Child)
-			resized[sup.Key{Supervisor: k.Supervisor, Child: set}] = true
-		}
-	}
-	for m := range levels(spec) {
-		for _, next := range m.Children {
-			set := sup.Key{Supervisor: m.Name, Child: next.ReplicaOf}
-			isSecondReplica := next.ID == replicaID(next.ReplicaOf, 2) // each set with several replicas has exactly one
-			if !isSecondReplica || resized[set] || m.Strategy.InOrder() || len(warnings) == maxDrift {
-				continue
-			}
-			if last, stopped := s.lastUnstoppedReplica(set, next.Update); last != nil && restarts[last.Key] {
-				warnings = append(warnings, fmt.Sprintf(
-					"without --force, the apply will fail at %s, because no other replica would serve; first %s",
-					last.Key, advise("restart %s", stopped.Key)))
-			}
-		}
-	}
-	return warnings
-}
-
-// lastUnstoppedReplica returns a replica that an update with this policy cannot stop because all its siblings stay
-// stopped, and one of those. Otherwise it returns nil.
-func (s *State) lastUnstoppedReplica(set sup.Key, policy *sup.Update) (last, stopped *Child) {
-	replicas := s.Replicas(set)
-	others := slices.DeleteFunc(slices.Clone(replicas), s.staysStopped)
-	if len(others) != 1 || len(replicas) == 1 || policy.Parallel(len(replicas)) >= len(replicas) {
-		return nil, nil
-	}
-	if c := others[0]; !s.serves(c) || c.Schedule != nil || c.Spec.IsJob() {
-		return nil, nil
-	}
-	return others[0], replicas[slices.IndexFunc(replicas, s.staysStopped)]
-}
-
 // describeOneOffs says whether each one-off command in a tree outlasts an apply that replaces the given children.
 func (s *State) describeOneOffs(sv *supervisor, replaced keySet) (findings []string) {
 	for c := range sv.children.All() {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"iter"
-	"strings"
 
 	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
@@ -31,15 +30,6 @@ func levels(spec *sup.Spec) iter.Seq[*sup.Spec] {
 			}
 		}
 	}
-}
-
-// changedKey returns the child that a change of supervisor n refers to, possibly as ID/CHILD.
-func changedKey(n sup.Name, ch sup.Change) sup.Key {
-	if !strings.Contains(string(ch.Child), "/") {
-		return sup.Key{Supervisor: n, Child: ch.Child}
-	}
-	k, _ := n.Sub(ch.Child).Parent()
-	return k
 }
 
 // AddValues fills in the old and new values of the restarts among the result of Changes.

@@ -80,6 +80,9 @@ func (s *server) query(state *fsm.State, q backend.Query, leader sup.NodeName) (
 		if q.StateAt != "" {
 			a.Supervisor.HasState = state.HasStateAt(q.StateAt)
 		}
+		if q.StateAt != "" && !q.Brief {
+			a.Supervisor.RetainedKeys, a.Supervisor.RetainedCheckpoints = state.RetainedAt(q.Supervisor, q.StateAt)
+		}
 		if q.Request != nil {
 			a.Wait = new(state.RequestWait(q.Supervisor, *q.Request))
 		}
@@ -138,15 +141,14 @@ func (s *server) query(state *fsm.State, q backend.Query, leader sup.NodeName) (
 		if p != nil {
 			return a, p
 		}
-		a.Changes = changes
 		a.AddWarnings(slices.Concat(
 			warning.List(warning.Drift, state.Apart(q.Manifest.Name, changes)...),
-			warning.List(warning.Drift, state.LastReplicaWarnings(q.Manifest, changes)...),
 			warning.List(warning.SharedVolume, admission.OneOffWarnings(state, q.Manifest, changes)...),
 			warning.List(warning.Placement, state.PlacementWarnings(q.Manifest)...),
 			warning.List(warning.DataLoss, state.CheckpointWarnings(q.Manifest)...)))
 		state.AddValues(q.Manifest, changes)
 		addValuesOfStopped(state, q.Manifest, changes)
+		a.Changes = state.ReportedChanges(q.Manifest.Name, changes)
 		a.ETag = state.ETag(q.Manifest.Name)
 	case backend.QueryRebalance:
 		a.Moves = state.PlanRebalance(min(limit, fsm.MaxMoves))

@@ -38,6 +38,7 @@ var hooks = map[string]string{
 	"txn.revertChild":       "a replacement that cannot start is reverted",
 	"txn.finishRollout":     "a stop or a pending group ends a rollout",
 	"txn.abortApply":        "a stop ends an apply",
+	"txn.returnParked":      "a stop undoes the removals of an apply",
 	"txn.leaveRollout":      "a terminated child is not replaced",
 	"txn.preventRestore":    "a terminated child is not restored",
 	"txn.advanceAll":        "supervisors react between the steps of one command",

@@ -292,7 +292,7 @@ func (s *Sup) endChange(code sup.Code) {
 // interruptApply fails an apply because its supervisor is stopping.
 func (s *Sup) interruptApply() {
 	if s.change != nil {
-		s.removeParked()
+		s.interruptParking()
 		s.finishRollout(s.refusal())
 		s.endChange(s.refusal())
 		s.change = nil

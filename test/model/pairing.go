@@ -118,15 +118,30 @@ func (s *Sup) removeParked() {
 	}
 }
 
+// interruptParking ends the parking without waiting for the unpaired new children to stop.
+func (s *Sup) interruptParking() {
+	if len(s.unpairedToUndo()) > 0 {
+		s.removeParked()
+	}
+	s.returnParked()
+}
+
+// unpairedToUndo returns the new children that must go before the parked ones return.
+func (s *Sup) unpairedToUndo() []*Child {
+	if !slices.ContainsFunc(s.Children, func(ch *Child) bool { return ch.parked == parkedRunning }) {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(s.Children), func(ch *Child) bool {
+		return !slices.Contains(s.change.added, ch) || ch.rests() || ch.then == terminate || ch.then == keep
+	})
+}
+
 // undoUnpaired begins to remove the unpaired new children of a failed apply, and reports whether there were any.
 func (s *Sup) undoUnpaired() bool {
-	if s.change.undoing || !slices.ContainsFunc(s.Children, func(ch *Child) bool { return ch.parked == parkedRunning }) {
+	if s.change.undoing {
 		return false
 	}
-	for _, ch := range slices.Clone(s.Children) {
-		if !slices.Contains(s.change.added, ch) || ch.rests() || ch.then == terminate || ch.then == keep {
-			continue
-		}
+	for _, ch := range s.unpairedToUndo() {
 		if ch.part, s.change.undoing = begins, true; ch.held() {
 			ch.stop(change)
 		} else {

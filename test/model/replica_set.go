@@ -47,6 +47,15 @@ func (ch *Child) awaitedSiblings() (awaited []*Child) {
 	return awaited
 }
 
+// awaitedInTurn is awaitedSiblings for a turn in an apply, which does not wait if they all stay stopped (S47).
+func (ch *Child) awaitedInTurn() []*Child {
+	awaited := ch.awaitedSiblings()
+	if ch.isScaledAway() || slices.ContainsFunc(awaited, func(x *Child) bool { return !x.byHand && x.then != keep }) {
+		return awaited
+	}
+	return nil
+}
+
 // isScaledAway reports whether the apply in progress lowers the count of ch's set to exclude it.
 func (ch *Child) isScaledAway() bool {
 	s := ch.sup

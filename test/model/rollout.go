@@ -125,7 +125,7 @@ func (s *Sup) pace() (again bool) {
 		s.removeParked()
 	}
 	for _, ch := range append(failing, running...) { // S53
-		switch awaited := ch.awaitedSiblings(); {
+		switch awaited := ch.awaitedInTurn(); {
 		case !s.stepping() || !s.mayBegin(ch, active), slices.ContainsFunc(awaited, (*Child).mayRecover):
 		case awaited != nil:
 			s.failRollout(sup.CodeConflict)
@@ -254,7 +254,7 @@ func (s *Sup) finishRollout(code sup.Code) {
 	s.change.finished = true
 	for _, ch := range s.Children {
 		if ch.in(stepNested) {
-			ch.own.removeParked()
+			ch.own.interruptParking()
 			ch.own.failRollout(code)
 			ch.own.finishRollout(code)
 		}

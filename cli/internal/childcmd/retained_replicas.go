@@ -3,6 +3,7 @@ package childcmd
 import (
 	"context"
 	"fmt"
+	"net/url"
 	"regexp"
 	"slices"
 
@@ -14,7 +15,8 @@ import (
 // retainedReplicas returns former replicas of a set that have left state behind. The server names only the first
 // children of each group, so there may be more.
 func (c *command) retainedReplicas(ctx context.Context, set supervisor.Key) (replicas []supervisor.Key, err error) {
-	info, err := session.Fetch(ctx, c.Session, session.With((*api.Client).Supervisor, set.Supervisor))
+	var info supervisor.Info
+	err = c.Get(ctx, &info, url.Values{"state_of": {string(set.Child)}}, "v1", "supervisors", string(set.Supervisor))
 	if err != nil || info.Strategy == supervisor.SimpleOneForOne { // a key may have the ID of a replica
 		return nil, err
 	}
