@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/supnode/supnode/cli/internal/describe"
+	"github.com/supnode/supnode/cli/internal/lookup"
 	"github.com/supnode/supnode/cli/internal/session"
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/internal/api/httpclient"
@@ -161,7 +162,26 @@ func (c *command) fetchProblems(ctx context.Context) ([]node.NodeProblem, error)
 	if err := c.Get(ctx, &list, url.Values{"timeout": {"2s"}}, "v1", "problems"); err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(list.Problems, func(p node.NodeProblem) bool { return c.omits(p.Supervisor) }), nil
+	problems := slices.DeleteFunc(list.Problems, func(p node.NodeProblem) bool { return c.omits(p.Supervisor) })
+	return c.withoutUnrelatedCrashes(ctx, problems), nil
+}
+
+// withoutUnrelatedCrashes omits the crashes of nodes that have no child of the app that was asked about. They all stay
+// if a child was lost with its node, since an exit does not name that node.
+func (c *command) withoutUnrelatedCrashes(ctx context.Context, problems []node.NodeProblem) []node.NodeProblem {
+	isCrash := func(p node.NodeProblem) bool { return p.Kind == health.NodeCrashed.Name }
+	if c.app == "" || !slices.ContainsFunc(problems, isCrash) {
+		return problems
+	}
+	children, _, err := lookup.Children(ctx, c.Session, api.ChildFilter{}, func(ch supervisor.ChildInfo) bool { return !c.omits(ch.Supervisor) })
+	if err != nil { // any of them may be related
+		return problems
+	}
+	return slices.DeleteFunc(problems, func(p node.NodeProblem) bool {
+		return isCrash(p) && !slices.ContainsFunc(children, func(ch supervisor.ChildInfo) bool {
+			return ch.Node == p.Node || ch.LastExit != nil && ch.LastExit.Reason == supervisor.ExitNodeDown
+		})
+	})
 }
 
 // describeProblems falls back to those in s if the node is too busy to list them.

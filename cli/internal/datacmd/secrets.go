@@ -123,21 +123,35 @@ func (c *command) changeSecret(ctx context.Context, o rotation, verb string, op 
 		s.Name, verb, s.Version, pending)); err != nil || !o.restart {
 		return err
 	}
-	for i, name := range s.Supervisors {
-		restart := supervisor.RestartOptions{Secret: s.Name, MinHealthyTime: supervisor.Of(max(o.watch, 0))}
-		if err := rollout.Restart(ctx, c.Session, string(name), restart); err != nil {
-			rest := s.Supervisors[i+1:]
-			if len(rest) > 0 { // waiting for a pending restart would not restart these
-				err = session.WithStatus(err, session.ExitRefused)
-			}
-			return fmt.Errorf("%w%s%s", err, describe.When(len(rest) > 0, fmt.Sprintf("\nnot restarted: %s", summarizeUsers(rest))),
-				describe.When(s.Previous != 0, "\nthe new value remains; to undo it, run: supnode secrets revert "+s.Name+" --restart"))
-		}
+	if err := c.restartUsers(ctx, s, o.watch); err != nil {
+		return fmt.Errorf("%w%s", err,
+			describe.When(s.Previous != 0, "\nthe new value remains; to undo it, run: supnode secrets revert "+s.Name+" --restart"))
 	}
 	if o.undo {
 		return c.failedUsers(ctx, s)
 	}
 	return nil
+}
+
+// restartUsers restarts the apps that use a secret, until one fails. A restart that waits, as for a host that is down,
+// says nothing against the value, and continues by itself.
+func (c *command) restartUsers(ctx context.Context, s supervisor.SecretInfo, watch time.Duration) error {
+	restart := supervisor.RestartOptions{Secret: s.Name, MinHealthyTime: supervisor.Of(max(watch, 0))}
+	var waiting error
+	for i, name := range s.Supervisors {
+		err := rollout.Restart(ctx, c.Session, string(name), restart)
+		if err == nil || session.FailedWith(err, supervisor.CodeStopPending) {
+			waiting = errors.Join(waiting, err)
+			continue
+		}
+		rest := s.Supervisors[i+1:]
+		if len(rest) == 0 && waiting == nil {
+			return err
+		}
+		left := describe.When(len(rest) > 0, "\nnot restarted: "+summarizeUsers(rest))
+		return session.WithStatus(fmt.Errorf("%w%s", errors.Join(waiting, err), left), session.ExitRefused) // waiting would not repair it
+	}
+	return waiting
 }
 
 func (c *command) rekeySecrets(ctx context.Context) error {

@@ -52,8 +52,10 @@ func Healthcheck(config types.ServiceConfig) (h types.HealthCheckConfig, disable
 // check of its image does not count, because a task often has the image of a web server.
 func Serves(config types.ServiceConfig, extra map[string]any) bool {
 	h, disabled := Healthcheck(config)
-	hasCheck := len(h.Test) > 0 && !disabled || extra["liveness"] != nil
-	return hasCheck || len(config.Ports)+len(config.Expose) > 0 || extra["route"] != nil || extra["publish"] != nil
+	ready, _ := extra["ready"].(map[string]any)
+	hasCheck := len(h.Test) > 0 && !disabled || extra["liveness"] != nil || len(ready) > 0 && ready["exit"] == nil
+	listens := slices.ContainsFunc([]string{"route", "publish", "port", "container_port"}, func(key string) bool { return extra[key] != nil })
+	return hasCheck || listens || len(config.Ports)+len(config.Expose) > 0
 }
 
 // IsDefault reports whether a value is false or empty, as in privileged: false.
