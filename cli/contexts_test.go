@@ -16,6 +16,7 @@ import (
 
 	"github.com/supnode/supnode/cli/internal/contexts"
 	"github.com/supnode/supnode/cli/internal/session"
+	"github.com/supnode/supnode/internal/api/httpclient"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
@@ -163,15 +164,15 @@ func TestLocalContextUsesTheSocketOfTheHost(t *testing.T) {
 			t.Errorf("%q: got %q, %v; want %s", args, conn.Addrs, err, want)
 		}
 	}
-	expect(DefaultAddr)
+	expect(httpclient.DefaultAddr)
 	l, err := net.Listen("unix", session.ServiceSocket)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
 	expect("unix:" + session.ServiceSocket)
-	expect(DefaultAddr, "--token=limited")
-	expect(DefaultAddr, "--addr="+DefaultAddr)
+	expect(httpclient.DefaultAddr, "--token=limited")
+	expect(httpclient.DefaultAddr, "--addr="+httpclient.DefaultAddr)
 }
 
 func TestNothingIsIssuedUnderAReplacedCA(t *testing.T) {

@@ -14,7 +14,7 @@ func TestUndecodableArgumentsAreAnOutageButNoCrashLoop(t *testing.T) {
 		p.run("advance 2s | leader")
 		p.apply(Command{Report: undecodableReport(p.s.Child(key("app", "a")))})
 	}
-	p.want("outages", p.s.Outages(p.s.Wall()), "[{app/a last exit of a: cannot decode X; see `supnode ps app`}]")
+	p.want("outages", p.s.Shortfalls(p.s.Wall(), NoneReady), "[{app/a last exit of a: cannot decode X; see `supnode ps app`}]")
 	p.want("crash loops", p.s.CrashLoops(p.s.Wall()), "[]")
 }
 

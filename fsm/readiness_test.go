@@ -50,7 +50,7 @@ func TestUnreadyReplicas(t *testing.T) {
 	if got := w.s.describeFailing(w.s.Child(second)); got != "web.2 is failing its readiness probe; see `supnode ps host`" {
 		t.Fatalf("the problem is described as %q", got)
 	}
-	if free, _ := w.s.moveTurns(w.s.Child(first)); free != 0 {
+	if free, _ := w.s.MoveTurnsDuring(w.s.Child(first), nil); free != 0 {
 		t.Fatal("the only ready replica may move")
 	}
 

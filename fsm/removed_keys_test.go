@@ -130,7 +130,7 @@ func TestScaledShardsKeepTheirKeys(t *testing.T) {
 	for count, retained := range []string{"app/shards.2:go:3", ""} {
 		scale := &Scale{Set: key("app", "shards"), Count: count + 1}
 		apply, _ := p.s.ScaleBase(scale)
-		apply.Spec, _ = scale.Edit(apply.Spec)
+		apply.Spec, _ = scale.Resize(apply.Spec, nil)
 		p.ask(Command{ApplyManifest: apply})
 		p.run("finish")
 		p.wantOutcome("")

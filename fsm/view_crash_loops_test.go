@@ -18,7 +18,7 @@ func describeVerdict(s *State) string {
 			found = append(found, fmt.Sprint(o.Service.Child, " ", adjective))
 		}
 	}
-	add("down", s.Outages(s.Wall()))
+	add("down", s.Shortfalls(s.Wall(), NoneReady))
 	add("degraded", s.Shortfalls(s.Wall(), SomeReady))
 	add("loops", s.CrashLoops(s.Wall()))
 	slices.Sort(found)

@@ -41,9 +41,6 @@ const (
 	SomeReady
 )
 
-// Outages returns the services that have no ready child at a wall time.
-func (s *State) Outages(now time.Time) []Outage { return s.Shortfalls(now, NoneReady) }
-
 // FailedStarts returns the supervisors whose start by an apply has recently failed and was undone. That is no
 // outage, because they were not running before.
 func (s *State) FailedStarts(now time.Time) (failed []Outage) {

@@ -46,7 +46,7 @@ func TestOutages(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p := newPlayer(t, format.Version)
 			p.run("nodes n1 n2 | " + c.script)
-			p.want("outages", p.s.Outages(time.Unix(0, p.s.wall).Add(c.later)), c.want)
+			p.want("outages", p.s.Shortfalls(time.Unix(0, p.s.wall).Add(c.later), NoneReady), c.want)
 		})
 	}
 }

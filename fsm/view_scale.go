@@ -92,12 +92,9 @@ func (c *Scale) conflict(format string, args ...any) *sup.Problem {
 	}
 }
 
-// Edit returns the prepared manifest current with the new count.
-func (c *Scale) Edit(current sup.Spec) (sup.Spec, *sup.Problem) { return c.Resize(current, nil) }
-
-// Resize is like Edit. It changes nothing but the set, so conflicts that a failed apply has left
-// among other children do not matter. If the replicas differ, each keeps its spec, and new ones get
-// the one that Uniform chooses.
+// Resize returns the prepared manifest current with the new count. It changes nothing but the set, so
+// conflicts that a failed apply has left among other children do not matter. If the replicas differ,
+// each keeps its spec, and new ones get the one that Uniform chooses.
 func (c *Scale) Resize(current sup.Spec, last *sup.Spec) (sup.Spec, *sup.Problem) {
 	m, err := Uniform(current, last).Collapsed()
 	if err != nil {

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/supnode/supnode/internal/host/inplace"
 	"github.com/supnode/supnode/rpc"
 	"github.com/supnode/supnode/test/await"
-	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
 	"golang.org/x/sys/unix"
 )
@@ -86,15 +86,16 @@ func TestP0_ProbeHoldsUntilLastListenerCloses(t *testing.T) {
 	p := open(t, rpc.Config{Node: "n1"})
 	echo(p)
 	q := open(t, rpc.Config{Node: "n2"})
-	fd, err := p.DupListener()
+	var fd int
+	err := inplace.WithFD(p.Socket(), func(socket int) (err error) {
+		fd, err = unix.FcntlInt(uintptr(socket), unix.F_DUPFD_CLOEXEC, 0)
+		return err
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	guardian := os.NewFile(uintptr(fd), "guardian's listener")
 	defer guardian.Close()
-	if flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0); err != nil || flags&unix.FD_CLOEXEC == 0 {
-		t.Errorf("descriptor flags %x, %v: not close-on-exec", flags, err)
-	}
 	if flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFL, 0); err != nil || flags&unix.O_NONBLOCK == 0 {
 		t.Errorf("status flags %x, %v: the shared listener became blocking", flags, err)
 	}
@@ -131,8 +132,9 @@ func hasBacklog(listener int) bool {
 func TestListenerWithoutSocketIsNotShared(t *testing.T) {
 	l := newMemory("n1:1")
 	p := open(t, rpc.Config{Node: "n1", Listener: l, Insecure: true})
-	_, err := p.DupListener()
-	expect.Error(t, err, "no socket to share")
+	if socket := p.Socket(); socket != nil {
+		t.Errorf("Socket() = %v, want nil", socket)
+	}
 }
 
 func TestP2_InMemoryPortsAreProbedThroughTheirDial(t *testing.T) {

@@ -130,30 +130,6 @@ func dialTCP(ctx context.Context, network, addr string) (net.Conn, error) {
 	return d.DialContext(ctx, network, addr)
 }
 
-// DupListener duplicates the listening socket for the guardian, which holds it until no command is
-// left (P0). The duplicate is close-on-exec, and the caller must close it. It shares the socket's
-// non-blocking mode: a process that inherits it must not make it blocking, or Close here would hang.
-func (p *Port) DupListener() (fd int, err error) {
-	s, ok := p.listener.(syscall.Conn)
-	if !ok {
-		return -1, fmt.Errorf("the node port listens on %s, which has no socket to share", p.listener.Addr())
-	}
-	rc, err := s.SyscallConn()
-	if err != nil {
-		return -1, fmt.Errorf("duplicate the node port's socket: %w", err)
-	}
-	var dupErr error
-	if err := rc.Control(func(sock uintptr) {
-		fd, dupErr = unix.FcntlInt(sock, unix.F_DUPFD_CLOEXEC, 3)
-	}); err != nil {
-		return -1, fmt.Errorf("duplicate the node port's socket: %w", err)
-	}
-	if dupErr != nil {
-		return -1, fmt.Errorf("duplicate the node port's socket: %w", dupErr)
-	}
-	return fd, nil
-}
-
 // Socket returns the listening socket, or nil if the listener has none. The guardian holds a
 // duplicate until all commands have exited (P0). A duplicate must remain non-blocking, or Close
 // hangs.

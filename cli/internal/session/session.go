@@ -74,11 +74,6 @@ func Local(std IO, addrs []string) *Session {
 // UseToken has the effect of --token. It must precede the first request.
 func (s *Session) UseToken(token string) { s.token = token }
 
-// ForContext returns a session for a saved context, which ignores the environment.
-func ForContext(std IO, name string, timeout time.Duration) *Session {
-	return &Session{IO: std, context: name, Timeout: timeout}
-}
-
 // AddClientFlags adds the flags shared by commands that call the HTTP API.
 func (s *Session) AddClientFlags(cmds ...*cobra.Command) {
 	for _, cmd := range cmds {

@@ -91,17 +91,6 @@ func (c *trackedConn) DetachForWebSocket() (socket *net.TCPConn, release func())
 	})
 }
 
-// ExtendDrain lets all connections of an incarnation delay its stop signal as the requests of a route do:
-// for the stop timeout, less the time that is kept for the exit, which is a quarter of the timeout but at
-// most five seconds.
-func (r *Runner) ExtendDrain(k sup.Key, inc sup.Incarnation) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if t := r.tasks[id{k, inc}]; t != nil {
-		t.drain.allAreRequests = true
-	}
-}
-
 // WebSocketContext returns a context that ends when a stopping incarnation has had its time to close its
 // WebSockets. It does not end if the command exits, because its last frames may still be on their way.
 func (r *Runner) WebSocketContext(k sup.Key, inc sup.Incarnation) context.Context {

@@ -61,7 +61,7 @@ func TestEveryTaskFieldIsSavedOrTransient(t *testing.T) {
 				"hostPID " + // a cache
 				"entering"}, // counts the programs of exec, which a restart ends
 		{reflect.TypeFor[probeState](), ofTask, "timer pid results unready proxyHeader"}, // probes are repeated
-		{reflect.TypeFor[drainState](), ofTask, "conns requests requestsBy allAreRequests"},
+		{reflect.TypeFor[drainState](), ofTask, "conns requests requestsBy"},
 		{reflect.TypeFor[stopState](), ofTask, "endsWait " + // only a leaving node sets it
 			"timer watch runningAtTimeout"}, // a warning then lacks its names
 		{reflect.TypeFor[killState](), ofTask, "failureCause"}, // the agent then reports a general cause

@@ -30,7 +30,7 @@ func (r *Runner) scheduleStop(t *task, now agent.Instant, timeout int64) {
 	switch {
 	case timeout < 0: // no timeout; the drain stays bounded, or an endless response would hold back the signal
 		killAt = never
-	case isDefault && !r.nodeLeaving && t.drain.hasRequests():
+	case isDefault && !r.nodeLeaving && t.drain.requests > 0:
 		// The default is too short for a slow request, so it begins only with the stop signal.
 		killAt = requestsBy + timeout
 	default: // the drain is part of the timeout

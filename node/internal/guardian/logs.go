@@ -17,8 +17,6 @@ type (
 	LogRead = logstore.LogRead
 	// LogPage is the result of a LogRead.
 	LogPage = logstore.LogPage
-	// LogHealth reports whether command output is being written.
-	LogHealth = logstore.LogHealth
 )
 
 // The defaults and bounds of LogConfig, and the limits of a LogRead.

@@ -169,25 +169,6 @@ func TestStopDrainsConnections(t *testing.T) {
 	}
 }
 
-func TestStopWaitsLongerForRoutes(t *testing.T) {
-	if ranInSubprocess(t) {
-		return
-	}
-	r, port := newRig(t), machine.Base(1)+1
-	s := r.serve("127.0.0.1", port, "")
-	conn, err := r.Dial(t.Context(), s.Key, s.Inc, port)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	r.ExtendDrain(s.Key, s.Inc)
-	began, wait := time.Now(), maxDrain*3/2
-	stopIn(r, 4*wait)(s)
-	if e := r.waitEnd(s); e.Reason != sup.ExitShutdown || time.Since(began) < wait {
-		t.Errorf("after %v: %+v", time.Since(began), e)
-	}
-}
-
 func TestStopWaitsForRequestsButNotForOtherConnections(t *testing.T) {
 	machine.SkipUnlessIntegration(t)
 	if ranInParallel(t) {

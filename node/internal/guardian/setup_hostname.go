@@ -22,7 +22,6 @@ const (
 	hostnameAttribute = "trusted.supnode.hostname." // followed by the child's ID
 	// maxNamesPerVolume keeps one-off children from using up a directory's space for attributes.
 	maxNamesPerVolume = 16
-	maxHostnameLength = 64
 )
 
 var (

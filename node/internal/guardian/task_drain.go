@@ -17,14 +17,11 @@ const maxDrain = time.Second
 // conns does not grow once a stop has been requested. The deadlines are 0 until then, and a repeated
 // request can only bring them forward.
 type drainState struct {
-	conns          int           // open connections from Dial
-	requests       int           // the part of conns that belongs to routes
-	allAreRequests bool          // see ExtendDrain
-	connsBy        agent.Instant // until when any connection delays the signal
-	requestsBy     agent.Instant // until when requests do
+	conns      int           // open connections from Dial
+	requests   int           // the part of conns that belongs to routes
+	connsBy    agent.Instant // until when any connection delays the signal
+	requestsBy agent.Instant // until when requests do
 }
-
-func (d *drainState) hasRequests() bool { return d.requests > 0 || d.allAreRequests && d.conns > 0 }
 
 // begin sets the deadlines for the first request to stop.
 func (d *drainState) begin(connsBy, requestsBy agent.Instant) {
@@ -40,7 +37,7 @@ func (d *drainState) shorten(connsBy, requestsBy agent.Instant) {
 // deadline returns until when the open connections delay the stop signal, or 0 if there are none.
 func (d *drainState) deadline() agent.Instant {
 	switch {
-	case d.hasRequests():
+	case d.requests > 0:
 		return max(d.requestsBy, d.connsBy)
 	case d.conns > 0:
 		return d.connsBy

@@ -72,9 +72,6 @@ func (*Runner) WebSocketContext(sup.Key, sup.Incarnation) context.Context {
 	return context.Background()
 }
 
-// ExtendDrain does nothing.
-func (*Runner) ExtendDrain(sup.Key, sup.Incarnation) {}
-
 // Dial always fails.
 func (*Runner) Dial(context.Context, sup.Key, sup.Incarnation, int) (net.Conn, error) {
 	return nil, errors.New("commands require Linux")

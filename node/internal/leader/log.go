@@ -10,14 +10,13 @@ import (
 
 // proposal is an entry that is proposed and not yet applied.
 type proposal struct {
-	id         uint64
-	proposedAt Instant
-	items      []*item // the entry's commands, in the order of their results
-	placed     []fsm.Placement
-	replicas   map[sup.Key][]fsm.Placement // the placements with selector spread, by replica set
-	unplaced   []sup.Key                   // the slots that the entry records as unplaceable
-	reads      []uint64                    // IDs of the reads that the entry confirms
-	isPart     bool                        // the entry is a part of larger work; see parts
+	id       uint64
+	items    []*item // the entry's commands, in the order of their results
+	placed   []fsm.Placement
+	replicas map[sup.Key][]fsm.Placement // the placements with selector spread, by replica set
+	unplaced []sup.Key                   // the slots that the entry records as unplaceable
+	reads    []uint64                    // IDs of the reads that the entry confirms
+	isPart   bool                        // the entry is a part of larger work; see parts
 }
 
 // inflight holds the proposals that are not yet applied, oldest first.
@@ -35,7 +34,7 @@ func (m *Machine) propose() {
 			return
 		}
 		m.proposals.lastID++
-		p.id, p.proposedAt = m.proposals.lastID, m.now
+		p.id = m.proposals.lastID
 		m.proposals.open = append(m.proposals.open, p)
 		m.emit(Propose{Proposal: p.id, Entry: e, Version: m.st.Version()})
 		if p.isPart {

@@ -180,13 +180,9 @@ func (m *Machine) downAfter() int64 {
 	return m.st.WaitLease().Wait()
 }
 
-// Step handles one event at the time now, and returns the resulting actions. st is this replica's
-// applied state, which must include the entry of every Committed event so far. Step only reads it.
-func (m *Machine) Step(ev Event, now Instant, st *fsm.State) []Action {
-	return m.StepAll([]Event{ev}, now, st)
-}
-
-// StepAll is like Step for several events, whose commands are batched into one entry.
+// StepAll handles events at the time now, and returns the resulting actions. Their commands are batched
+// into one entry. st is this replica's applied state, which must include the entry of every Committed
+// event so far. StepAll only reads it.
 func (m *Machine) StepAll(evs []Event, now Instant, st *fsm.State) []Action {
 	if m.resigned {
 		return nil

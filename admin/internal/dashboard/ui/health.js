@@ -58,7 +58,7 @@ export function supervisorStatusOf(s) {
   if (isStale()) return unknown;
   const reported = worstLevel(byApp().get(s.name.split("/", 1)[0])?.filter((p) => isTopLevel(s) || inTree(p.subject, s.name)));
   if (s.status === "stopped") return { label: hasFailed(s) ? "failed" : "stopped", level: reported ?? "idle" };
-  const counts = countsOf(s);
+  const counts = s.health;
   const level = reported ?? (counts.desired === 0 ? "idle" : counts.ready < counts.desired ? "busy" : "ok");
   const scheduled = counts.desired + counts.stopped === 0 && childrenOf(s.name).filter((c) => c.schedule).length;
   return { label: scheduled ? `${number(scheduled)} scheduled` : describeCounts(counts, "ready"), level };
@@ -66,14 +66,8 @@ export function supervisorStatusOf(s) {
 
 export const describeCounts = ({ ready, desired, stopped }, noun) => `${number(ready)}/${number(desired)} ${noun}${stopped ? `, ${number(stopped)} stopped` : ""}`;
 
-function countsOf(s) {
-  if (s.health) return s.health;
-  const desired = workers().filter((c) => inTree(c.supervisor, s.name) && levels[c.status] !== "idle"); // an older server
-  return { ready: desired.filter((c) => c.status === "running").length, desired: desired.length, stopped: 0 };
-}
-
 export const clusterCounts = memo(() => {
-  const all = [...store.supervisors.values()].filter(isTopLevel).map(countsOf);
+  const all = [...store.supervisors.values()].filter(isTopLevel).map((s) => s.health);
   return Object.fromEntries(["ready", "desired", "stopped"].map((name) => [name, all.reduce((sum, c) => sum + c[name], 0)]));
 });
 
