@@ -31,8 +31,7 @@ const (
 
 type scrapeChild struct {
 	param.Patience
-	Supervisor sup.Name    `path:"sup"`
-	Child      sup.ChildID `path:"child"`
+	param.OneChild
 }
 
 type scraped struct {
@@ -61,7 +60,7 @@ func (a *api) scrape(ctx context.Context, in *scrapeChild) (*scraped, error) {
 	if err != nil {
 		return nil, err
 	}
-	key, labels := sup.Key{Supervisor: in.Supervisor, Child: in.Child}, ans.Child.Labels
+	key, labels := in.Key(), ans.Child.Labels
 	failed := func(why any) error {
 		return &sup.Problem{Code: sup.CodeConflict, Supervisor: key.Supervisor, Child: key.Child, Detail: fmt.Sprintf("cannot scrape %s: %v", key, why)}
 	}

@@ -29,10 +29,11 @@ type jobStreams struct {
 // planStreams makes the job of f wait for this command to attach, if it can. If it cannot, input is
 // refused before anything starts.
 func (c *command) planStreams(ctx context.Context, f *childFlags) (jobStreams, error) {
-	version, err := c.clusterVersion(ctx)
-	if err != nil {
+	var cluster struct{ Version int }
+	if err := c.Get(ctx, &cluster, nil, "v1", "cluster"); err != nil {
 		return jobStreams{}, err
 	}
+	version := cluster.Version
 	if f.interactive && f.exec["tty"] == true {
 		return jobStreams{input: newJobInput(nil, false), terminal: true, version: version}, c.planTerminal(f)
 	}
@@ -54,14 +55,6 @@ func (c *command) planStreams(ctx context.Context, f *childFlags) (jobStreams, e
 		return s, session.Usagef("%s, or add < /dev/null if the input is not meant for the job", obstacle)
 	}
 	return s, nil
-}
-
-func (c *command) clusterVersion(ctx context.Context) (int, error) {
-	var cluster struct{ Version int }
-	if err := c.Get(ctx, &cluster, nil, "v1", "cluster"); err != nil {
-		return 0, err
-	}
-	return cluster.Version, nil
 }
 
 // planTerminal gives the job of f a terminal like ours.

@@ -47,11 +47,7 @@ func (c *command) runFrom(ctx context.Context, f *childFlags, streams jobStreams
 	if err != nil {
 		return fmt.Errorf("decode response: %w", err)
 	}
-	sources, err := c.asWritten(ctx, manifest)
-	if err != nil {
-		return err
-	}
-	parent, source, err := declaredChild(&sources, unknown, path)
+	parent, source, err := declaredChild(new(asWritten(manifest, streams.version)), unknown, path)
 	if err != nil {
 		return err
 	}
@@ -72,8 +68,8 @@ func (c *command) runFrom(ctx context.Context, f *childFlags, streams jobStreams
 	default: // as with exec, the words are the whole command
 		f.entrypoint, command = command[0], command[1:]
 	}
-	if err := c.inheritSurroundings(ctx, f, top, source); err != nil {
-		return err
+	if feature.CommandDefaults.In(streams.version) {
+		f.inheritSurroundings(top, source)
 	}
 	streams.input.keepOpen = true
 	if f.exec["attach"] != nil && f.exec["log"] == nil && feature.CommandDefaults.In(streams.version) { // the output may be a dump
@@ -86,7 +82,7 @@ func (c *command) runFrom(ctx context.Context, f *childFlags, streams jobStreams
 	if isPrivate(f) || slices.ContainsFunc(source.Mounts(), func(m supervisor.Mount) bool { return m.Volume != "" }) {
 		j = job{session.ChildKey(parent, name), true}
 		f.spec["id"], f.spec["restart"] = name, supervisor.Temporary
-		body, err = c.siblingSpec(ctx, f, command)
+		body, err = f.siblingSpec(command, streams.version)
 	} else {
 		body, err = f.manifest(name, command, true)
 	}
@@ -119,30 +115,23 @@ func isPrivate(f *childFlags) bool {
 
 // inheritSurroundings gives a one-off command the account of its source app, or the host's network if its source has that
 // because of a port. An older cluster does both by default.
-func (c *command) inheritSurroundings(ctx context.Context, f *childFlags, app string, source supervisor.ChildSpec) error {
-	version, err := c.clusterVersion(ctx)
+func (f *childFlags) inheritSurroundings(app string, source supervisor.ChildSpec) {
 	switch {
-	case err != nil || !feature.CommandDefaults.In(version):
 	case f.exec["image"] == nil:
 		f.exec.fillFrom(map[string]json.RawMessage{"account_of": strconv.AppendQuote(nil, app)})
 	case !source.HasOwnNetwork() && f.exec["container_port"] == nil:
 		f.exec.fillFrom(map[string]json.RawMessage{"network": strconv.AppendQuote(nil, string(supervisor.NetworkHost))})
 	}
-	return err
 }
 
 // asWritten adds the escapes that the export of a Compose project lacks, because a one-off command is no part
 // of the project. A cluster that has not been upgraded may have a leader that would not remove them.
-func (c *command) asWritten(ctx context.Context, manifest supervisor.Spec) (supervisor.Spec, error) {
-	if !manifest.Compose {
-		return manifest, nil
-	}
-	version, err := c.clusterVersion(ctx)
-	if err != nil || !feature.CommandDefaults.In(version) {
-		return manifest, err
+func asWritten(manifest supervisor.Spec, version int) supervisor.Spec {
+	if !manifest.Compose || !feature.CommandDefaults.In(version) {
+		return manifest
 	}
 	manifest.Compose = false
-	return manifest.Escaped(), nil
+	return manifest.Escaped()
 }
 
 // claimingFields give a child something that a manifest could claim, so they exclude one_off.
@@ -150,11 +139,7 @@ var claimingFields = []string{"port", "publish", "route", "names", "aliases"}
 
 // siblingSpec returns the spec of a command that joins the supervisor of its source. If possible, it is
 // marked so that applies leave it running.
-func (c *command) siblingSpec(ctx context.Context, f *childFlags, command []string) ([]byte, error) {
-	version, err := c.clusterVersion(ctx)
-	if err != nil {
-		return nil, err
-	}
+func (f *childFlags) siblingSpec(command []string, version int) ([]byte, error) {
 	hasClaims := slices.ContainsFunc(claimingFields, func(name string) bool { return f.spec[name] != nil })
 	if feature.MarkedOneOffs.In(version) && !hasClaims {
 		f.spec["one_off"] = true
