@@ -59,7 +59,9 @@ func (t *tree) attempted(id sup.ChildID) bool {
 	return found
 }
 
-// topLevel returns the top-level supervisor of the tree that contains n.
+// TopLevel returns the top-level supervisor of the tree that contains n.
+func TopLevel(n sup.Name) sup.Name { return topLevel(n) }
+
 func topLevel(n sup.Name) sup.Name {
 	top, _, _ := strings.Cut(string(n), "/")
 	return sup.Name(top)

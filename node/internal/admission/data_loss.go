@@ -49,7 +49,7 @@ func (r *candidate) guardData(context.Context) (p *sup.Problem) {
 	var now, next []worker
 	var lost []hazard
 	r.View(func(s *fsm.State) {
-		top := fsm.VolumeKey(r.Spec.Name, "").Supervisor
+		top := fsm.TopLevel(r.Spec.Name)
 		if len(s.Volumes(top)) == 0 && len(fsm.VolumeUsersOf(r.Spec)) == 0 {
 			return
 		}

@@ -85,7 +85,7 @@ func (r *candidate) deployed() map[sup.Key]declaration {
 	if r.current == nil {
 		r.current = map[sup.Key]declaration{}
 		r.View(func(s *fsm.State) {
-			manifest, _ := s.Manifest(fsm.VolumeKey(r.Spec.Name, "").Supervisor, 0) // empty if there is none
+			manifest, _ := s.Manifest(fsm.TopLevel(r.Spec.Name), 0) // empty if there is none
 			for _, d := range declarations(&manifest) {
 				if _, seen := r.current[d.key]; !seen {
 					r.current[d.key] = d

@@ -157,7 +157,7 @@ func (r *candidate) chooseNode(ctx context.Context, d declaration, current sup.N
 	var eligible []sup.Candidate
 	var home sup.NodeName
 	r.View(func(s *fsm.State) {
-		home = cmp.Or(r.requestedHome(), s.Home(fsm.VolumeKey(alone.Name, "").Supervisor))
+		home = cmp.Or(r.requestedHome(), s.Home(fsm.TopLevel(alone.Name)))
 		starts := s.Starts(&alone, alone.Creation(), 1)
 		if len(starts) == 0 {
 			return

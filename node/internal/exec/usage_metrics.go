@@ -5,6 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/supnode/supnode/fsm"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -44,7 +45,7 @@ func (s *sampler) resetTrees(now time.Time) {
 }
 
 func (s *sampler) treeOf(name sup.Name) *treeUsage {
-	name = appOf(name)
+	name = fsm.TopLevel(name)
 	if s.trees[name] == nil {
 		if len(s.trees) > maxTrees {
 			return s.trees[otherTrees]

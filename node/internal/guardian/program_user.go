@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/guardian/internal/account"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -27,18 +28,13 @@ func (a Accounts) openPool() (*account.Pool, error) {
 	return account.OpenPool(a.Dir, traces...)
 }
 
-func appOf(k sup.Key) sup.Name {
-	top, _, _ := strings.Cut(string(k.Supervisor), "/")
-	return sup.Name(top)
-}
-
 // user returns the credentials of a child's command and the variables of its user. The credentials are nil for a
 // container, and for a command that keeps supnode's. The key is zero in a preflight check.
 func (p Program) user(c Config, k sup.Key) (*account.Credentials, []string, error) {
 	if p.Image != "" {
 		return nil, nil, nil
 	}
-	app := appOf(k)
+	app := fsm.TopLevel(k.Supervisor)
 	if app != "" {
 		app = cmp.Or(p.AccountOf, app)
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/format/feature"
@@ -131,7 +130,7 @@ func (m *Machine) repeatShutdown() {
 		if v.stopped != nil {
 			for c := range m.st.On(n.Name) {
 				if v.departs(c) {
-					s.awaited[treeOf(c.Key)] = nil
+					s.awaited[fsm.TopLevel(c.Key.Supervisor)] = nil
 				}
 			}
 		}
@@ -182,16 +181,11 @@ func (m *Machine) stoppedInPlace(s *stream, stopped []lease.Held) {
 			continue
 		}
 		v.stopped[h.Key] = h.Inc
-		if awaited := m.shutdown.awaited[treeOf(h.Key)]; awaited[h.Key] {
+		if awaited := m.shutdown.awaited[fsm.TopLevel(h.Key.Supervisor)]; awaited[h.Key] {
 			if delete(awaited, h.Key); len(awaited) == 0 {
-				trees = append(trees, treeOf(h.Key))
+				trees = append(trees, fsm.TopLevel(h.Key.Supervisor))
 			}
 		}
 	}
 	m.stopNext(trees)
-}
-
-func treeOf(k sup.Key) sup.Name {
-	top, _, _ := strings.Cut(string(k.Supervisor), "/")
-	return sup.Name(top)
 }

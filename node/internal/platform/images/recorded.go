@@ -40,7 +40,7 @@ func keepForVolumes(s *fsm.State, spec *sup.Spec, except []sup.ImageSource) *sup
 	if !feature.VolumeDefaults.In(s.Version()) || len(fsm.VolumeUsersOf(spec)) == 0 {
 		return spec
 	}
-	current, _ := s.Manifest(fsm.VolumeKey(spec.Name, "").Supervisor, 0)
+	current, _ := s.Manifest(fsm.TopLevel(spec.Name), 0)
 	byChild, byVolume := map[sup.Key]*sup.ChildSpec{}, map[sup.Key][]sup.ImageSource{}
 	for k, c := range current.Workers(current.Name, sup.DeclaredWorkers) {
 		byChild[k] = c

@@ -16,7 +16,7 @@ func sharedWithOthers(s *fsm.State, k sup.Key) (names []sup.ChildID) {
 	}
 	own, _ := sup.ParseExecArgs(c.Spec.Args) // an invalid command does not start
 	volumes := fsm.VolumesOf(k.Supervisor, c.Spec)
-	for _, u := range s.VolumeUsers(fsm.VolumeKey(k.Supervisor, "").Supervisor) {
+	for _, u := range s.VolumeUsers(fsm.TopLevel(k.Supervisor)) {
 		for _, v := range u.Volumes {
 			if !slices.Contains(volumes, v) || slices.Contains(names, v.Child) {
 				continue
