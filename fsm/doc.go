@@ -195,7 +195,7 @@ package fsm
 //
 // # Add a placement constraint
 //
-//  1. Add its spec field as above, and validate it in supervisor/constraint.go.
+//  1. Add its spec field as supervisor/doc.go describes, and validate it in supervisor/constraint.go.
 //  2. Add an entry to constraints (fsm/state_constraints.go). class encodes what the rule reads from a
 //     child, and excludes gives the reason that a node cannot run the child. Apply, the leader,
 //     drains, rebalancing and dry runs all use this list.

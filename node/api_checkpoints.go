@@ -144,7 +144,7 @@ func (n *Node) Alarms(ctx context.Context, k sup.Key, failing bool) (all []sup.A
 }
 
 // CancelAlarm removes a pending alarm or an undelivered durable message of a child, by the name that
-// [AlarmsQuery] lists. It fails with name_not_found if there is none. A message that is in transit may
+// [Node.Alarms] lists. It fails with name_not_found if there is none. A message that is in transit may
 // still arrive.
 func (n *Node) CancelAlarm(ctx context.Context, k sup.Key, name string) error {
 	if queues, err := n.queuesMessages(ctx); err != nil {

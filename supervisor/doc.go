@@ -92,8 +92,9 @@ package supervisor
 //
 //  1. Add its name to Simple (internal/manifest/selectorkind). Decoding, validation, the schema and
 //     the help texts follow from that list.
-//  2. In supervisor/selector.go, add its constant and its variable, and name it in SelectorForms.
-//     Update the two messages that quote that constant in internal/manifest/yamlfile/file_test.go.
+//  2. In supervisor/selector.go, add its constant and its variable. Name it in SelectorForms
+//     (internal/api/phrase), and update the two messages that quote that constant in
+//     internal/manifest/yamlfile/file_test.go.
 //     Give the kind a field with a since tag in Held, also for its use as a fallback, so that an older
 //     cluster refuses it.
 //  3. Implement it in supervisor/choose.go, with a test in rules_test.go. If it needs more facts about

@@ -24,9 +24,9 @@
 // in your context. A removed server continues as an agent, and a removal that would leave no working
 // majority is refused. "supnode raft peers" shows the servers as one of them sees them.
 //
-// If the node is up, init first tests the new address from the other hosts, and changes nothing if a
-// connection times out or has no route. It warns about a host on which it cannot run the test. It then
-// asks for confirmation; without a terminal, add --yes.
+// Before it changes the address of a node that is up, init tests the new one from the other hosts, and
+// changes nothing if a connection times out or has no route. It warns about a host on which it cannot
+// run the test. It then asks for confirmation; without a terminal, add --yes.
 //
 // If the cluster does not answer your machine, init asks the listed hosts which nodes are up, through
 // their admin.socket. A node without that socket counts as up while it runs. A node that reaches no

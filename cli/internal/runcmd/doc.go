@@ -3,10 +3,10 @@
 //
 // # One-off commands
 //
-// It runs in a new supervisor named run-…, or as a temporary sibling if the child has named volumes or
-// a private network. Either is removed when the command exits or you interrupt it. A named volume is
-// shared with the child, so stop the child first if two programs must not use its data. An apply warns
-// if it starts a child on that volume meanwhile.
+// The command of "run --from" runs in a new supervisor named run-…, or as a temporary sibling if the
+// child has named volumes or a private network. Either is removed when the command exits or you
+// interrupt it. A named volume is shared with the child, so stop the child first if two programs must
+// not use its data. An apply warns if it starts a child on that volume meanwhile.
 //
 // An apply, a rollback, a scaling or a rolling restart leaves such a sibling running with its original
 // settings, and apply names it in a warning. The sibling has the field one_off, so exports omit it,

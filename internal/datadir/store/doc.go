@@ -1,5 +1,5 @@
 // Package store is an implementation detail that persists a server's Raft log, term, vote and
-// snapshots in one directory. It is an implementation detail of package node.
+// snapshots in one directory.
 //
 // Every I/O error is fatal: a server that continued could forget a vote or flap between leader and
 // follower. The first error goes to Options.Fatal, and all later operations return it. Open verifies

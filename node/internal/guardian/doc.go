@@ -225,9 +225,9 @@
 // samples. Memory is the anonymous resident memory of all processes, plus the largest file-backed and
 // shared part of any one, so copy-on-write pages count once per process.
 //
-// The program is killed when the client exits or is silent for about 15 seconds, when its token is
-// revoked, when the child exits, or when a node on the way restarts. In a container, a daemon that it
-// started lives until the container exits. A node runs at most 64 such programs.
+// The program of "supnode exec" is killed when the client exits or is silent for about 15 seconds, when
+// its token is revoked, when the child exits, or when a node on the way restarts. In a container, a
+// daemon that it started lives until the container exits. A node runs at most 64 such programs.
 //
 // The socket SUPNODE_CHILD_SOCKET accepts up to 16 connections, and only from the command's own
 // processes.
@@ -263,6 +263,8 @@
 //
 //   - Birth times of files, or statx: A request for output that rotation has deleted can return later
 //     output of the same child.
+//
+// gVisor lacks the attributes by which supnode recognizes the processes of a command, with these effects:
 //
 //   - A process whose parent has exited, such as a daemon, is killed when any older command on the
 //     node exits, or when the lease ends despite "on_disconnect: keep".

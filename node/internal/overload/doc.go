@@ -7,7 +7,7 @@
 // to hash a password, delays every message of the node by up to 20 ms. If too many do so at once, the
 // node loses its lease and its actors restart. Goroutines that wait cost nothing.
 //
-// The table gives the most computing goroutines for each processor that a node tolerates, even while
+// The list gives the most computing goroutines for each processor that a node tolerates, even while
 // the leader fails:
 //
 //   - 3 s (default). On a server: 4. On an agent of idle servers: 8. The actors of a lost host move

@@ -9,7 +9,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Place is the location of a child. It converts to node.Place.
+// Place is the location of a child. It converts to backend.Place.
 type Place struct {
 	Status      sup.Status
 	Reason      string

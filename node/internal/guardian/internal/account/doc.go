@@ -1,7 +1,9 @@
 // Package account resolves the user and group that a command runs as.
 //
-//   - A host therefore runs the commands of at most 300 apps. Once all accounts have been used, a new
-//     app gets one that has no process, an empty home, and no volume, cached bundle or file in /tmp.
+// By default, each app gets one of the accounts that setup-accounts has created:
+//
+//   - A host runs the commands of at most 300 apps. Once all accounts have been used, a new app gets
+//     one that has no process, an empty home, and no volume, cached bundle or file in /tmp.
 //   - The file system of exec.uploads must support POSIX access control lists.
 //
 // If exec.users begins with another entry than auto, that user is the default instead. On a node
