@@ -180,7 +180,7 @@ func CheckTakeover(file string, cfg *config.Config, version string, in io.Reader
 		return err
 	}
 	if t.Fixed["node.data_dir"] != "" {
-		if err := probeDisks(cfg.Node); err != nil { // release 0.4 does not
+		if err := probeDisks(cfg.Node); err != nil { // the new config may name another directory
 			return err
 		}
 		if _, err := node.Start(inplace.DryRun(context.Background()), cfg.Node); err != nil {

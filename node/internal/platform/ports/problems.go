@@ -1,7 +1,6 @@
 package ports
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
@@ -63,11 +62,8 @@ func routeHealth(route fsm.Route, answers map[sup.NodeName]routeStatus) (sum pro
 		h := answers[node].Health[route.Name()]
 		sum.Requests, sum.Failed, sum.Seconds = sum.Requests+h.Requests, sum.Failed+h.Failed, sum.Seconds+h.Seconds
 		sum.Samples = append(sum.Samples, h.Samples...)
-		if h.Failure != "" && len(h.Samples) == 0 { // the node runs version 6
-			sum.Failure = fmt.Sprintf("on %s, %s", node, h.Failure)
-		}
 	}
-	sum.Failure = cmp.Or(proxy.Judge(sum.Samples, "requests"), sum.Failure)
+	sum.Failure = proxy.Judge(sum.Samples, "requests")
 	return sum
 }
 

@@ -26,7 +26,7 @@ type RouteHealth struct {
 	Requests int     `cbor:"1,keyasint,omitempty"`
 	Failed   int     `cbor:"2,keyasint,omitempty"`
 	Seconds  float64 `cbor:"3,keyasint,omitempty"`
-	// Failure is the verdict on this node's requests alone. Nodes of version 6 exchange it instead of Samples.
+	// Failure is the verdict on a sum of all nodes. Nodes of formats 10 and 11 also send their own, which is ignored.
 	Failure string   `cbor:"4,keyasint,omitempty"`
 	Samples []Sample `cbor:"860,keyasint,omitempty" since:"7"`
 }
@@ -188,7 +188,6 @@ func (w window) samples(now time.Time) (all []Sample) {
 
 func (w window) health(now time.Time) RouteHealth {
 	h := RouteHealth{Samples: w.samples(now)}
-	h.Failure = Judge(h.Samples, "requests")
 	for _, s := range w {
 		if now.Sub(s.at) <= time.Minute {
 			h.Requests, h.Failed, h.Seconds = h.Requests+s.Count, h.Failed+s.failed, h.Seconds+s.seconds
