@@ -46,8 +46,8 @@ func repository(dir string) string {
 // scpRemote matches the short form of an SSH remote, [USER@]HOST:PATH.
 var scpRemote = regexp.MustCompile(`^(?:[^/]*@)?([^/:]+):(.*)$`)
 
-// canonicalRemote returns the host and path of a remote, which its SSH and HTTPS forms share. It returns ""
-// for an invalid URL, in which the credentials cannot be found.
+// canonicalRemote returns the host and path of a remote, which its SSH and HTTPS forms share. Forges ignore
+// their case. It returns "" for an invalid URL, in which the credentials cannot be found.
 func canonicalRemote(address string) string {
 	host, location := "", address
 	if strings.Contains(address, "://") {
@@ -59,5 +59,5 @@ func canonicalRemote(address string) string {
 	} else if m := scpRemote.FindStringSubmatch(address); m != nil {
 		host, location = m[1], m[2]
 	}
-	return path.Clean(strings.TrimSuffix(path.Join(strings.ToLower(host), location), ".git"))
+	return path.Clean(strings.TrimSuffix(strings.ToLower(path.Join(host, location)), ".git"))
 }

@@ -11,7 +11,8 @@ import (
 func TestFormsOfARemoteAreEqual(t *testing.T) {
 	for _, address := range []string{
 		"git@git.test:acme/shop.git", "git.test:/acme/shop", "ssh://git@Git.test:2222/acme/shop.git",
-		"https://git.test/acme/shop/", "https://ci:t0ken@git.test/acme/shop.git?token=t0ken",
+		"https://git.test/acme/shop/", "https://git.test/Acme/Shop",
+		"https://ci:t0ken@git.test/acme/shop.git?token=t0ken",
 	} {
 		if got, want := canonicalRemote(address), "git.test/acme/shop"; got != want {
 			t.Errorf("canonicalRemote(%q) = %q, want %q", address, got, want)
