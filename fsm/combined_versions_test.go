@@ -188,8 +188,9 @@ func scalable(g *scenario, n sup.Name) bool {
 		if c.Spec.ReplicaOf != "" || c.Phase != Running || g.s.subtree(c).record.Op != nil {
 			return false
 		}
+		n = c.Key.Supervisor
 	}
-	return true
+	return g.s.Supervisor(n).Op == nil
 }
 
 // mixedMatchesSpecs checks that mixed versions are reported if a rollback to the last revision would

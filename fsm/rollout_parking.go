@@ -122,7 +122,7 @@ func (tx *txn) returnParked(sv *supervisor) {
 			continue
 		}
 		c = tx.editSlot(sv, c)
-		starts := c.Parked == parkedRunning && !c.Halted
+		starts := c.Parked == parkedRunning && !c.Halted && c.Why == whyNone // a hold may have deferred its stop or removal
 		sv.replicas.remove(c)
 		c.Parked = notParked
 		sv.replicas.add(c)
