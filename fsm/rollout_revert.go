@@ -88,7 +88,9 @@ func (tx *txn) restoreChild(sv *supervisor, c *Child, old *Swap, p *sup.Problem)
 	if old != nil {
 		restored := tx.newChild(sv, new(*old.Old))
 		sv.restoreOrder(restored, old.Order)
-		restored = tx.queueStart(sv, restored)
+		if !old.Stays { // a sub-supervisor would start at once
+			restored = tx.queueStart(sv, restored)
+		}
 		if tx.has(feature.Rollouts) {
 			restored.waiveFirstStart() // a failed first start would remove it for good
 		}
