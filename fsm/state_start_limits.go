@@ -71,6 +71,14 @@ func (s *State) AwaitedPorts(c *Child) (ports []int) {
 	return ports
 }
 
+// IsRevertible reports whether a failed start of c brings back a child that an apply has stopped, so that the start
+// should last long enough to fail (S49). That excludes groups, because they are down meanwhile.
+func (s *State) IsRevertible(c *Child) bool {
+	rec := s.Supervisor(c.Key.Supervisor)
+	isUnpaired := c.inStep(stepActive) && !c.Started() && slices.Contains(rec.Op.Unpaired, c.Spec.ManifestID())
+	return (c.Swap != nil || isUnpaired) && !rec.Spec.Strategy.InOrder()
+}
+
 // hasRunItsSpec is false during a child's first start and during its update.
 func (c *Child) hasRunItsSpec() bool { return c.Started() && c.Swap == nil }
 

@@ -122,6 +122,18 @@ func runStatusCell(c *harness.Cluster, app, setup, request string) (status int, 
 	return status, cmd.printed.String()
 }
 
+// The new child has no partner and no ready condition.
+func TestRemovedChildReturnsIfTheNewOneExitsAtOnce(t *testing.T) {
+	c := harness.Start(t, harness.Config{Nodes: 1})
+	c.Write("old", "{name: app, children: [{id: db, command: /bin/sleep, args: [1000]}]}")
+	c.Write("new", "{name: app, children: [{id: postgres, command: /bin/sh, args: [-c, 'sleep 0.1; exit 1']}]}")
+	c.Run("supnode apply old")
+	if cmd := startCommand(c, "apply new"); cmd.wait() != 1 {
+		t.Fatalf("the apply did not fail:\n%s", &cmd.printed)
+	}
+	c.Await("supnode ps app | tr -s ' '", "app/db running")
+}
+
 // The error is too far from the end for the output of an exit, and the run is on another node.
 func TestFailedDeployPrintsTheMaskedError(t *testing.T) {
 	c := harness.Start(t, harness.Config{Nodes: 2, Servers: 1})

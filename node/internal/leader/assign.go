@@ -291,7 +291,7 @@ func (m *Machine) sendOrdersTo(v *member) {
 				MayEnd:         c.Spec.Restart == sup.Transient || c.Spec.Restart == sup.Temporary || c.Schedule != nil,
 				Attempt:        attemptOf(c),
 				Secrets:        secrets, ExpandSecrets: len(secrets) > 0 && feature.ExpandedSecrets.In(m.st.Version()),
-				Trial: c.Swap != nil && !m.st.Supervisor(c.Key.Supervisor).Spec.Strategy.InOrder(), // a group is down meanwhile
+				Trial: m.st.IsRevertible(c),
 			})
 			spawn := &f.Spawns[len(f.Spawns)-1]
 			spawn.ListenPorts = m.st.AwaitedPorts(c)
