@@ -41,7 +41,7 @@ func (tx *txn) chargeStep(b *stepBudget, sv *supervisor) {
 		b.completed, b.used, b.allowed = n, map[sup.Name]int{}, map[sup.Name]bool{}
 	}
 	name := sv.record.Name
-	top := topLevel(name)
+	top := TopLevel(name)
 	if !b.allowed[name] {
 		b.allowed[name] = true
 		b.used[top] -= stepsPerRecord * (1 + sv.replicas.dependents)

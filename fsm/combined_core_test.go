@@ -209,7 +209,7 @@ func namesSurvive(g *scenario, e Entry) func(Applied) {
 				continue // a member is removed with its node (placement.md, Run a child on every node)
 			}
 			// A stopped supervisor reserves no names (saved-state.md, Returning children).
-			rec := g.s.Supervisor(topLevel(k.Supervisor))
+			rec := g.s.Supervisor(TopLevel(k.Supervisor))
 			if holder, _ := g.s.NameOf(name); holder != k && rec != nil && rec.Status == sup.StatusRunning && rec.Created < g.s.index {
 				g.Fatalf("the name %q is held by %v, want it to stay with %s", name, holder, k)
 			}

@@ -108,7 +108,7 @@ func (g *scenario) isSuperseded(retained []*detachedCheckpoint, kept *Kept, ofPa
 
 // retainedFor returns the checkpoint that the next child with a path and a behavior gets back, or nil.
 func retainedFor(s *State, k sup.Key, behavior string) *Kept {
-	for d := range cmp.Or(s.trees.Get(topLevel(k.Supervisor)), &tree{}).removed.keys() {
+	for d := range cmp.Or(s.trees.Get(TopLevel(k.Supervisor)), &tree{}).removed.keys() {
 		if d.Key == k && d.Record == nil && (d.Behavior == behavior || d.Behavior == "") {
 			return d.Kept
 		}

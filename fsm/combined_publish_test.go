@@ -54,7 +54,7 @@ func checkServices(g *scenario) {
 				g.Fatalf("the backend %s of %s is %s, want it running", b.Key, service.Listen, c.Phase)
 			case c.Inc != b.Inc:
 				g.Fatalf("the backend %s of %s has the incarnation %v, want %v", b.Key, service.Listen, b.Inc, c.Inc)
-			case topLevel(b.Key.Supervisor) != topLevel(service.Owner.Supervisor):
+			case TopLevel(b.Key.Supervisor) != TopLevel(service.Owner.Supervisor):
 				g.Fatalf("%s has the backend %s, want only children from the tree of %s",
 					service.Listen, b.Key, service.Owner)
 			}
@@ -64,7 +64,7 @@ func checkServices(g *scenario) {
 	for sv := range g.s.supervisors.All() {
 		for c := range sv.children.All() {
 			for _, p := range c.Spec.Publish {
-				tree := topLevel(c.Key.Supervisor)
+				tree := TopLevel(c.Key.Supervisor)
 				if other, ok := trees[p.Listen.Port()]; ok && other != tree {
 					g.Fatalf("%s and %s both publish port %d", tree, other, p.Listen.Port())
 				}

@@ -65,7 +65,7 @@ func checkRoutes(g *scenario) {
 		if c.Spec.Route.Sticky && r.StickyKey == "" {
 			g.Fatalf("the route of %s is not sticky", c.Key)
 		}
-		if topLevel(r.Owner.Supervisor) != topLevel(c.Key.Supervisor) {
+		if TopLevel(r.Owner.Supervisor) != TopLevel(c.Key.Supervisor) {
 			g.Fatalf("the route of %s is owned by %s, want an owner in the same tree", c.Key, r.Owner)
 		}
 		if c.Phase == Stopping && !r.Draining {

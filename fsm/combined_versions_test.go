@@ -153,7 +153,7 @@ func setsScale(g *scenario) {
 			g.Fatalf("cannot scale %s to %d: %s", set, n-1, p.Detail)
 		}
 		for _, ch := range changes {
-			k, _ := topLevel(set.Supervisor).Sub(ch.Child).Parent()
+			k, _ := TopLevel(set.Supervisor).Sub(ch.Child).Parent()
 			// Members follow the nodes (placement.md, Run a child on every node).
 			if ch.Action == sup.ChangeStop && !belongsToSet(k, set) && !k.Child.IsMember() {
 				g.Fatalf("scaling %s would stop %s", set, k)

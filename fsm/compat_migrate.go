@@ -54,7 +54,7 @@ func (tx *txn) markLegacyDefaults() {
 		if !hasRouteAndVolume(spec) {
 			continue
 		}
-		if t := tx.editTree(topLevel(k.Supervisor)); t != nil && !slices.Contains(t.LegacyDefaults, k) {
+		if t := tx.editTree(TopLevel(k.Supervisor)); t != nil && !slices.Contains(t.LegacyDefaults, k) {
 			t.LegacyDefaults = append(slices.Clip(t.LegacyDefaults), k)
 		}
 	}
@@ -132,7 +132,7 @@ func (tx *txn) migrateMixed() {
 func (tx *txn) migrateToV3() {
 	for sv := range tx.supervisors.All() {
 		rec := sv.record
-		if topLevel(rec.Name) == rec.Name && rec.Status != sup.StatusStopped {
+		if TopLevel(rec.Name) == rec.Name && rec.Status != sup.StatusStopped {
 			tx.ensureTree(rec.Name)
 		}
 		if !tx.validWindow(rec) {

@@ -17,7 +17,7 @@ func (tx *txn) detachCheckpoint(sv *supervisor, c *Child) {
 	if c.Kept == nil {
 		return
 	}
-	t := tx.editTree(topLevel(c.Key.Supervisor))
+	t := tx.editTree(TopLevel(c.Key.Supervisor))
 	if t == nil {
 		return
 	}
@@ -56,7 +56,7 @@ func (tx *txn) disposeState(sv *supervisor, c *Child) {
 // detachRecord keeps the record of a dropped dynamic child if it returns with its sub-supervisor, and
 // reports whether it does.
 func (tx *txn) detachRecord(sv *supervisor, c *Child) bool {
-	t := tx.editTree(topLevel(c.Key.Supervisor))
+	t := tx.editTree(TopLevel(c.Key.Supervisor))
 	if !tx.returns(t, startNested, sv.record, c) {
 		return false
 	}
@@ -69,10 +69,10 @@ func (tx *txn) detachRecord(sv *supervisor, c *Child) bool {
 func (tx *txn) attachCheckpoint(sv *supervisor, c *Child) {
 	if c.IsSupervisor() {
 		tx.detachCheckpoint(sv, c)
-		if t := tx.trees.Get(topLevel(c.Key.Supervisor)); t != nil && t.detached.records[c.Key.Supervisor][c.Key.Child] != nil {
+		if t := tx.trees.Get(TopLevel(c.Key.Supervisor)); t != nil && t.detached.records[c.Key.Supervisor][c.Key.Child] != nil {
 			tx.editTree(t.Name).detached.setRecord(c.Key, nil)
 		}
-	} else if t := tx.editTree(topLevel(c.Key.Supervisor)); t != nil && c.Kept == nil {
+	} else if t := tx.editTree(TopLevel(c.Key.Supervisor)); t != nil && c.Kept == nil {
 		c.Kept = t.detached.take(c.Key).settled()
 		sv.kept += c.Kept.size()
 		tx.claimCheckpoint(sv, c)
@@ -81,7 +81,7 @@ func (tx *txn) attachCheckpoint(sv *supervisor, c *Child) {
 
 // deleteCheckpoints deletes the checkpoints of a dropped child and of its subtree.
 func (tx *txn) deleteCheckpoints(c *Child) {
-	t := tx.editTree(topLevel(c.Key.Supervisor))
+	t := tx.editTree(TopLevel(c.Key.Supervisor))
 	if t == nil {
 		return
 	}
@@ -97,7 +97,7 @@ func (tx *txn) deleteCheckpoints(c *Child) {
 // restart or resume brings back is marked Final, and loses them. A dynamic child of a sub-supervisor is
 // marked Undeclared, and detachRecord decides once it has stopped.
 func (tx *txn) markFinal(sv *supervisor) {
-	t := tx.trees.Get(topLevel(sv.record.Name))
+	t := tx.trees.Get(TopLevel(sv.record.Name))
 	if t == nil {
 		return
 	}
@@ -183,7 +183,7 @@ func (tx *txn) startChildFailed(sv *supervisor, c *Child) {
 	if !sv.record.applying() {
 		tx.retainKeysBelow(c)
 	}
-	switch t := tx.editTree(topLevel(c.Key.Supervisor)); {
+	switch t := tx.editTree(TopLevel(c.Key.Supervisor)); {
 	case t == nil || t.detached.Len() == 0 || sv.record.applying():
 	case tx.has(feature.LastingState):
 		tx.retainCheckpointsAt(c)
@@ -200,7 +200,7 @@ func (s *State) Checkpoint(k sup.Key) (*Kept, *sup.Problem) {
 	if c := s.Child(k); c != nil {
 		return c.Kept, nil
 	}
-	if t := s.trees.Get(topLevel(k.Supervisor)); t != nil {
+	if t := s.trees.Get(TopLevel(k.Supervisor)); t != nil {
 		if d := cmp.Or(t.detached.Get(k), t.removed.find(k)); d != nil {
 			return d.Kept, nil
 		}
@@ -222,7 +222,7 @@ func (tx *txn) forgetDetached(k *Checkpoint) Result {
 	if _, p := tx.Checkpoint(k.Key); p != nil {
 		return refused(p)
 	}
-	t := tx.editTree(topLevel(k.Key.Supervisor))
+	t := tx.editTree(TopLevel(k.Key.Supervisor))
 	t.detached.forget(k.Key)
 	t.shelved.forget(k.Key)
 	t.removed.deleteKey(k.Key)
@@ -257,7 +257,7 @@ func (tx *txn) dropTree(n sup.Name) {
 
 // markEdited changes the etag of the tree that contains n.
 func (tx *txn) markEdited(n sup.Name) {
-	if t := tx.trees.Get(topLevel(n)); t != nil {
+	if t := tx.trees.Get(TopLevel(n)); t != nil {
 		t.Edit = sup.Incarnation{Gen: tx.gen, Index: tx.index}
 	}
 }

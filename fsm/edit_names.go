@@ -76,7 +76,7 @@ func (tx *txn) updateNames(sv *supervisor, next *sup.Spec) {
 		}
 		var p *sup.Problem
 		switch was, taken := tx.names.Holder(name); {
-		case taken && !within(was.Supervisor, topLevel(next.Name)):
+		case taken && !within(was.Supervisor, TopLevel(next.Name)):
 			p = tx.nameTaken(name, was)
 		case !taken && tx.names.Len() >= maxNames:
 			p = tx.quota(k.Supervisor, k.Child, "names of children", maxNames)

@@ -25,7 +25,7 @@ func (tx *txn) retainKeys(t *tree, match func(*detachedCheckpoint) bool) {
 
 // retainKeysBelow retains the keys in the subtree of a dropped child.
 func (tx *txn) retainKeysBelow(c *Child) {
-	if t := tx.editTree(topLevel(c.Key.Supervisor)); t != nil && c.IsSupervisor() {
+	if t := tx.editTree(TopLevel(c.Key.Supervisor)); t != nil && c.IsSupervisor() {
 		tx.retainKeys(t, func(d *detachedCheckpoint) bool { return d.isBelow(c.Key) })
 	}
 }
@@ -56,7 +56,7 @@ func (tx *txn) returnKeys(n sup.Name, spec *sup.Spec) {
 	if returning == nil && spec.Strategy == sup.SimpleOneForOne {
 		return
 	}
-	t := tx.editTree(topLevel(n))
+	t := tx.editTree(TopLevel(n))
 	if t != nil && len(t.detached.records[n]) > 0 {
 		tx.retainKeys(t, func(d *detachedCheckpoint) bool { return d.Key.Supervisor == n })
 	}
@@ -74,7 +74,7 @@ func (tx *txn) deleteRetained(k sup.Key) bool {
 	if !tx.has(feature.RetainedKeys) {
 		return false
 	}
-	t := tx.editTree(topLevel(k.Supervisor))
+	t := tx.editTree(TopLevel(k.Supervisor))
 	if t == nil {
 		return false
 	}

@@ -17,7 +17,7 @@ func (tx *txn) retainAt(c *Child) {
 
 // retainCheckpointsAt is like retainAt, but leaves the keys below c detached.
 func (tx *txn) retainCheckpointsAt(c *Child) {
-	t := tx.editTree(topLevel(c.Key.Supervisor))
+	t := tx.editTree(TopLevel(c.Key.Supervisor))
 	if t == nil || !tx.has(feature.LastingState) {
 		return
 	}
@@ -59,7 +59,7 @@ func (t *tree) unclaim(d *detachedCheckpoint) {
 
 // claimCheckpoint gives the editable worker c, unless it has a checkpoint, the one that is retained for it.
 func (tx *txn) claimCheckpoint(sv *supervisor, c *Child) {
-	t := tx.trees.Get(topLevel(c.Key.Supervisor))
+	t := tx.trees.Get(TopLevel(c.Key.Supervisor))
 	if c.Kept == nil && t != nil && t.removed.Len() > 0 && !sv.record.isGenerated(c.Key.Child) {
 		c.Kept = tx.editTree(t.Name).removed.claim(c.Key, c.Spec.Behavior)
 		sv.kept += c.Kept.size()
@@ -73,13 +73,13 @@ func (s *State) isFirstStart(c *Child) bool {
 		parent := s.Supervisor(c.Key.Supervisor)
 		return !c.Started() && !parent.starting() && !parent.stopping() // a stop may have interrupted a restart
 	}
-	t := s.trees.Get(topLevel(c.Key.Supervisor))
+	t := s.trees.Get(TopLevel(c.Key.Supervisor))
 	return t != nil && t.Stopped != nil && !t.continues() || s.findUpwards(c, isBeingAdded) != nil
 }
 
 // discardTentative deletes what the dropped child c and its subtree have created during its first start.
 func (tx *txn) discardTentative(c *Child) {
-	t := tx.editTree(topLevel(c.Key.Supervisor))
+	t := tx.editTree(TopLevel(c.Key.Supervisor))
 	if t == nil {
 		return
 	}

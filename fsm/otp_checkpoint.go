@@ -57,7 +57,7 @@ func (tx *txn) checkpoint(k *Checkpoint) Result {
 	sv.kept += kept.size() - c.Kept.size()
 	c = tx.editChild(sv, c)
 	c.Kept = kept
-	if t := tx.trees.Get(topLevel(c.Key.Supervisor)); k.Forget && t != nil {
+	if t := tx.trees.Get(TopLevel(c.Key.Supervisor)); k.Forget && t != nil {
 		t.removed.claim(c.Key, c.Spec.Behavior) // or an older checkpoint would take its place
 	}
 	tx.exchangeMessages(sv, k)

@@ -83,7 +83,7 @@ func (tx *txn) report(r *Report) Result {
 		}
 		tx.setReadiness(sv, c, r)
 		if r.Start != nil { // a queued correction may have waited for this start to begin, or to be overdue
-			tx.correctStart(tx.supervisors.Get(topLevel(c.Key.Supervisor)))
+			tx.correctStart(tx.supervisors.Get(TopLevel(c.Key.Supervisor)))
 		}
 	default:
 		panic("fsm: report: unknown kind")

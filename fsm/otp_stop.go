@@ -54,7 +54,7 @@ func (tx *txn) terminateSub(key string, c *TerminateChild, keepData bool) Result
 
 // isDeclared reports whether the child k came from a manifest, a failed apply or a scale.
 func (s *State) isDeclared(k sup.Key) bool {
-	t := s.trees.Get(topLevel(k.Supervisor))
+	t := s.trees.Get(TopLevel(k.Supervisor))
 	attempted := k.Supervisor == t.Name && t.attempted(k.Child)
 	return attempted || s.Child(k).Spec.ReplicaOf != "" || s.declaredBy(t, s.supervisors.Get(k.Supervisor))(k)
 }

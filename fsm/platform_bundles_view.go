@@ -136,7 +136,7 @@ func (m *Image) referencedBundles(withOldRevisions bool) map[sup.Digest]sup.Name
 	}
 	for held := range m.specs(scope) {
 		for _, d := range held.asChild().Bundles() {
-			found[d] = topLevel(held.of)
+			found[d] = TopLevel(held.of)
 		}
 	}
 	return found

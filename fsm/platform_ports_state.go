@@ -94,7 +94,7 @@ func (s *State) mayPublish(n sup.Name, spec *sup.Spec, own sup.Name) *sup.Proble
 	for of, c := range s.declared(publishing) {
 		for _, p := range c.Publish {
 			at := p.Listen.Port()
-			if _, wanted := ports[at]; !wanted || topLevel(of) == own {
+			if _, wanted := ports[at]; !wanted || TopLevel(of) == own {
 				continue
 			}
 			k := sup.Key{Supervisor: of, Child: c.ManifestID()}.String()

@@ -167,7 +167,7 @@ func (s *State) NewPorts(n sup.Name, spec *sup.Spec, whole bool) (added Services
 		scope = publishing
 	}
 	for of, c := range s.declared(scope) {
-		replaced, other := whole && topLevel(of) == n, sup.Key{Supervisor: of, Child: c.ID}
+		replaced, other := whole && TopLevel(of) == n, sup.Key{Supervisor: of, Child: c.ID}
 		if k, ok := published[c.Port]; ok && !replaced {
 			return added, invalidField("publish",
 				"%s cannot publish port %d, because it is the port of %s; choose another port", k, c.Port, other)
@@ -246,7 +246,7 @@ func (s *State) PortWarnings(spec *sup.Spec) (warnings []string) {
 		}
 	}
 	for sv := range s.supervisors.All() {
-		if topLevel(sv.record.Name) == spec.Name {
+		if TopLevel(sv.record.Name) == spec.Name {
 			continue
 		}
 		for c := range sv.children.All() {
@@ -267,7 +267,7 @@ func (s *State) ReplacedBackends(cmd Command) map[int][]Backend {
 	if apply == nil || apply.Scaled != nil {
 		return nil
 	}
-	services := slices.DeleteFunc(s.Services().Ports, func(p Service) bool { return topLevel(p.Owner.Supervisor) != apply.Spec.Name })
+	services := slices.DeleteFunc(s.Services().Ports, func(p Service) bool { return TopLevel(p.Owner.Supervisor) != apply.Spec.Name })
 	if len(services) == 0 {
 		return nil
 	}

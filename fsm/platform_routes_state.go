@@ -27,7 +27,7 @@ func (s *State) mayRoute(n sup.Name, spec *sup.Spec, own sup.Name) *sup.Problem 
 	}
 	var first *sup.Problem // the conflict whose text sorts first, whatever the order of the records
 	for of, c := range s.declared(publishing) {
-		if c.Route == nil || topLevel(of) == own {
+		if c.Route == nil || TopLevel(of) == own {
 			continue
 		}
 		holder := sup.Key{Supervisor: of, Child: c.ManifestID()}

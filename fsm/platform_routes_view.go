@@ -194,7 +194,7 @@ func (s *State) ListenersWith(spec *sup.Spec, whole bool) Services {
 		add(k.Supervisor, c)
 	}
 	for n, c := range s.declared(listening) {
-		if !whole || topLevel(n) != spec.Name {
+		if !whole || TopLevel(n) != spec.Name {
 			add(n, c)
 		}
 	}

@@ -54,7 +54,7 @@ func (s *State) describeSecrets(secrets []*Secret) []sup.SecretInfo {
 		}
 		// A secretUser without a child stands for a whole tree, so that seen also removes repeated
 		// supervisors.
-		if tree := (secretUser{sup.Key{Supervisor: topLevel(user.Supervisor)}, user.secret}); !seen[tree] {
+		if tree := (secretUser{sup.Key{Supervisor: TopLevel(user.Supervisor)}, user.secret}); !seen[tree] {
 			seen[tree], info.Supervisors = true, append(info.Supervisors, tree.Supervisor)
 		}
 	}

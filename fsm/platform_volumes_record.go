@@ -64,7 +64,7 @@ type RecordVolumeUse struct {
 
 // VolumeKey returns the key of a volume that a child of supervisor n names.
 func VolumeKey(n sup.Name, name sup.ChildID) sup.Key {
-	return sup.Key{Supervisor: topLevel(n), Child: name}
+	return sup.Key{Supervisor: TopLevel(n), Child: name}
 }
 
 // VolumesOf returns the keys of the named volumes of a worker of supervisor n.

@@ -168,7 +168,7 @@ func (s *State) VolumeRestriction(c *Child, n *Node) string {
 	if len(volumes) == 0 || slices.ContainsFunc(volumes, func(k sup.Key) bool { return s.Volume(k).Node != "" }) {
 		return s.boundElsewhere(volumes, n.Name)
 	}
-	top := topLevel(c.Key.Supervisor)
+	top := TopLevel(c.Key.Supervisor)
 	var users []VolumeUser
 	var project bool
 	// The pending manifest also has the users that have yet to be added.
@@ -231,7 +231,7 @@ var volumeConstraint = constraint{
 // takes a volume from one child and gives it to another, neither starts while the other holds a slot. Each
 // asks after its own placement, so the later of the two sees the earlier.
 func (s *State) VolumeHandover(c *Child) string {
-	top := topLevel(c.Key.Supervisor)
+	top := TopLevel(c.Key.Supervisor)
 	t := s.trees.Get(top)
 	if t.manifest() == nil || t.Pending == nil || t.startMode() == startResume {
 		return ""

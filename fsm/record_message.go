@@ -142,7 +142,7 @@ func (t *messageTable) remove(m *Message) {
 
 // count updates the totals for a message that is added (by is 1) or removed (by is -1).
 func (t *messageTable) count(m *Message, out *outbox, in *inbox, by int) {
-	top := topLevel(m.Send.To.Supervisor)
+	top := TopLevel(m.Send.To.Supervisor)
 	t.toTree[top] += by
 	if t.toTree[top] == 0 {
 		delete(t.toTree, top)

@@ -60,9 +60,7 @@ func (t *tree) attempted(id sup.ChildID) bool {
 }
 
 // TopLevel returns the top-level supervisor of the tree that contains n.
-func TopLevel(n sup.Name) sup.Name { return topLevel(n) }
-
-func topLevel(n sup.Name) sup.Name {
+func TopLevel(n sup.Name) sup.Name {
 	top, _, _ := strings.Cut(string(n), "/")
 	return sup.Name(top)
 }

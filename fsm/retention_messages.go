@@ -16,7 +16,7 @@ func (tx *txn) purgeMessages(top sup.Name) Result {
 		if !within(m.From.Supervisor, top) {
 			continue
 		}
-		to, tree := m.Send.To, topLevel(m.Send.To.Supervisor)
+		to, tree := m.Send.To, TopLevel(m.Send.To.Supervisor)
 		if recipients[tree] == nil && tx.has(feature.SavedState) {
 			recipients[tree] = tx.possibleRecipients(tree)
 		}
@@ -62,7 +62,7 @@ func (s *State) possibleRecipients(top sup.Name) keySet {
 		set[d.Key] = true
 	}
 	for sv := range s.supervisors.All() {
-		if sv.record.Status != sup.StatusStopped && topLevel(sv.record.Name) == top {
+		if sv.record.Status != sup.StatusStopped && TopLevel(sv.record.Name) == top {
 			for held := range sv.specs(everySpec &^ endedSpecs) {
 				add(held)
 			}
@@ -77,7 +77,7 @@ func (s *State) hasLeftMessages(top sup.Name) bool {
 		return false
 	}
 	for out := range s.messages.outboxes.All() {
-		if topLevel(out.name) == top {
+		if TopLevel(out.name) == top {
 			return true
 		}
 	}

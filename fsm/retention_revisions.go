@@ -94,7 +94,7 @@ func (s *State) currentSpec(sv *supervisor) sup.Spec {
 // Manifest returns a revision of a top-level supervisor, or its current specs if number is 0.
 // Replicas are expanded. The result shares memory with the state and must not be modified.
 func (s *State) Manifest(n sup.Name, number uint64) (sup.Spec, *sup.Problem) {
-	if sv := s.supervisors.Get(n); number == 0 && topLevel(n) == n && sv.keepsRunning() {
+	if sv := s.supervisors.Get(n); number == 0 && TopLevel(n) == n && sv.keepsRunning() {
 		return s.currentSpec(sv), nil // needs no history, so it works before the cluster is upgraded
 	}
 	if p := s.checkTopLevel("export", n); p != nil {

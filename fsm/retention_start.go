@@ -128,7 +128,7 @@ func (t *tree) planResume() startPlan {
 // planNested plans the start of sub-supervisor n. There is no request to refuse, so a child that fails
 // a check stays detached, with its state, until a later start.
 func (s *State) planNested(n sup.Name, spec *sup.Spec) startPlan {
-	plan, t := newStartPlan(spec), s.trees.Get(topLevel(n))
+	plan, t := newStartPlan(spec), s.trees.Get(TopLevel(n))
 	if t == nil || len(t.detached.records[n]) == 0 {
 		return plan
 	}

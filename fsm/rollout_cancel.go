@@ -35,7 +35,7 @@ func (tx *txn) cancelRollout(c *CancelRollout) Result {
 		if c.StopJobs {
 			tx.stopAwaitedJobs(tx.rolloutRoot(sv))
 		}
-		tx.cancelRepeatedApplies(tx.supervisors.Get(topLevel(c.Supervisor)), p)
+		tx.cancelRepeatedApplies(tx.supervisors.Get(TopLevel(c.Supervisor)), p)
 	}
 	return done(c.Supervisor, "")
 }

@@ -50,7 +50,7 @@ func (s *State) salvage() (next *State, losses []string, err error) {
 	}
 	children := map[sup.Name][]*Child{} // by top-level supervisor
 	for sv := range s.supervisors.All() {
-		top := topLevel(sv.record.Name)
+		top := TopLevel(sv.record.Name)
 		for c := range sv.children.All() {
 			children[top] = append(children[top], c)
 			// A command that outlives its lease must be stopped before another copy starts.
@@ -62,7 +62,7 @@ func (s *State) salvage() (next *State, losses []string, err error) {
 	}
 	for sv := range s.supervisors.All() {
 		rec := sv.record
-		if topLevel(rec.Name) != rec.Name || rec.Status == sup.StatusStopped && s.trees.Get(rec.Name) == nil {
+		if TopLevel(rec.Name) != rec.Name || rec.Status == sup.StatusStopped && s.trees.Get(rec.Name) == nil {
 			continue
 		}
 		t, dropped := s.salvageTree(sv, children[rec.Name])

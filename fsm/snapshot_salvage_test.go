@@ -50,7 +50,7 @@ func checkSalvage(t *scenario, s *State) {
 		t.Fatal(err)
 	}
 	for sv := range s.supervisors.All() {
-		if topLevel(sv.record.Name) != sv.record.Name || sv.record.Status != sup.StatusRunning {
+		if TopLevel(sv.record.Name) != sv.record.Name || sv.record.Status != sup.StatusRunning {
 			continue
 		}
 		for c := range sv.children.All() {

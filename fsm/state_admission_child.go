@@ -125,7 +125,7 @@ func (s *State) checkSiblingPorts(n sup.Name, spec *sup.ChildSpec) *sup.Problem 
 			published[p.Listen.Port()] = true
 		}
 	}
-	top := s.supervisors.Get(topLevel(n))
+	top := s.supervisors.Get(TopLevel(n))
 	if len(published) > 0 {
 		if other := cmp.Or(s.portUser(top, published), s.declaredPortUser(n, published)); other != nil {
 			return invalidField("publish", "port %d is the port of child %q; publish another port", other.Port, other.ID)
@@ -140,7 +140,7 @@ func (s *State) checkSiblingPorts(n sup.Name, spec *sup.ChildSpec) *sup.Problem 
 	lowest := 0 // so that the message does not depend on the order of records
 	for of, c := range s.declared(publishing) {
 		for _, p := range c.Publish {
-			if at := p.Listen.Port(); ports[at] && topLevel(of) == top.record.Name && (lowest == 0 || at < lowest) {
+			if at := p.Listen.Port(); ports[at] && TopLevel(of) == top.record.Name && (lowest == 0 || at < lowest) {
 				lowest = at
 			}
 		}

@@ -45,7 +45,7 @@ func (s *State) HasLegacyDefaults(n sup.Name, spec *sup.ChildSpec) bool {
 	if !hasRouteAndVolume(spec) {
 		return false
 	}
-	t := s.trees.Get(topLevel(n))
+	t := s.trees.Get(TopLevel(n))
 	return t != nil && slices.Contains(t.LegacyDefaults, sup.Key{Supervisor: n, Child: spec.ManifestID()})
 }
 

@@ -91,7 +91,7 @@ func (s *State) downPeer(c *Child, unresponsive *Unresponsive) *Child {
 	if !c.mayHavePeers() || !s.serves(c) || s.Supervisor(c.Key.Supervisor).Spec.Strategy.InOrder() {
 		return nil
 	}
-	services := s.statefulServices(s.supervisors.Get(topLevel(c.Key.Supervisor)))
+	services := s.statefulServices(s.supervisors.Get(TopLevel(c.Key.Supervisor)))
 	for down := range services {
 		serves := s.serves(down) && (down.Node == c.Node || !unresponsive.has(down.Node))
 		// How many may be in their turns together is for max_parallel to say.
@@ -114,7 +114,7 @@ func (s *State) hasPeers(c *Child) bool {
 		return false
 	}
 	peers := 0
-	for other := range s.statefulServices(s.supervisors.Get(topLevel(c.Key.Supervisor))) {
+	for other := range s.statefulServices(s.supervisors.Get(TopLevel(c.Key.Supervisor))) {
 		if arePeers(c, other) {
 			peers++
 		}

@@ -158,11 +158,11 @@ func restartHint(n sup.Name) string {
 func (s *State) resumeHint(rec *Supervisor) string {
 	if k, nested := rec.Name.Parent(); nested && s.has(feature.RetainedTrees) {
 		stopped := func(r *Supervisor) bool { return r != nil && (r.stopping() || r.Status == sup.StatusStopped) }
-		switch top, c := s.Supervisor(topLevel(rec.Name)), s.Child(k); {
+		switch top, c := s.Supervisor(TopLevel(rec.Name)), s.Child(k); {
 		case stopped(top) && s.resumable(top):
 			return fmt.Sprintf("resume or start supervisor %q again", top.Name)
 		case stopped(top), top == nil:
-			return fmt.Sprintf("start supervisor %q again", topLevel(rec.Name))
+			return fmt.Sprintf("start supervisor %q again", TopLevel(rec.Name))
 		case stopped(s.Supervisor(k.Supervisor)):
 			return s.resumeHint(s.Supervisor(k.Supervisor))
 		case c == nil || c.Why == WhyTerminate:
@@ -280,9 +280,9 @@ func (s *State) checkTopLevel(verb string, n sup.Name) *sup.Problem {
 			"cannot %s supervisor %q: this requires cluster version 3; run `supnode cluster upgrade` first", verb, n)}
 	case s.Supervisor(n) == nil:
 		return s.supervisorNotFound(n)
-	case topLevel(n) != n:
+	case TopLevel(n) != n:
 		return &sup.Problem{Code: sup.CodeInvalidSpec, Supervisor: n, Detail: fmt.Sprintf(
-			"cannot %s the nested supervisor %q; use its top-level supervisor %q", verb, n, topLevel(n))}
+			"cannot %s the nested supervisor %q; use its top-level supervisor %q", verb, n, TopLevel(n))}
 	}
 	return nil
 }

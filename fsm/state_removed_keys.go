@@ -25,7 +25,7 @@ func (s *State) startsAnew(t *tree) bool {
 
 // removedKeysOf returns the removed keys that return if sub-supervisor n starts from spec, or nil.
 func (s *State) removedKeysOf(n sup.Name, spec *sup.Spec) *removedTemplate {
-	t := s.trees.Get(topLevel(n))
+	t := s.trees.Get(TopLevel(n))
 	if t == nil || spec.Strategy != sup.SimpleOneForOne || s.startsAnew(t) {
 		return nil
 	}
@@ -108,7 +108,7 @@ func (s *State) RetainedAt(n, path sup.Name) ([]sup.RetainedKeys, []sup.Retained
 }
 
 func (s *State) retainedKeys(n sup.Name, selected func(sup.Name) bool) (list []sup.RetainedKeys) {
-	t := s.trees.Get(topLevel(n))
+	t := s.trees.Get(TopLevel(n))
 	if t == nil {
 		return nil
 	}
@@ -127,7 +127,7 @@ const maxNamedChildren = 10
 // retainedCheckpoints describes the largest groups of unclaimed checkpoints at or below n that have a
 // selected path. It names only such children.
 func (s *State) retainedCheckpoints(n sup.Name, selected func(sup.Name) bool) (list []sup.RetainedCheckpoints) {
-	t := s.trees.Get(topLevel(n))
+	t := s.trees.Get(TopLevel(n))
 	if t == nil {
 		return nil
 	}
@@ -160,7 +160,7 @@ func (r *removedTemplate) firstIDs(selected func(sup.Name) bool) (ids []sup.Chil
 
 // RetainedKeyWarnings returns a warning for each supervisor in the tree of n whose keys or checkpoints are retained.
 func (s *State) RetainedKeyWarnings(n sup.Name) (warnings []string) {
-	if t := s.trees.Get(topLevel(n)); t != nil {
+	if t := s.trees.Get(TopLevel(n)); t != nil {
 		for r := range t.removed.All() {
 			switch rec := s.Supervisor(r.id.path); {
 			case !r.id.unclaimed:

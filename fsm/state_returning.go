@@ -98,7 +98,7 @@ func (t *tree) nestedReturning(n sup.Name, spec *sup.Spec) (fitting []*Child) {
 // ReturningSubtree returns the spec with which the added sub-supervisor k returns when its parent starts
 // again, or nil.
 func (s *State) ReturningSubtree(k sup.Key) *sup.Spec {
-	if t := s.trees.Get(topLevel(k.Supervisor)); t != nil {
+	if t := s.trees.Get(TopLevel(k.Supervisor)); t != nil {
 		if c := t.detached.records[k.Supervisor][k.Child]; c != nil {
 			return c.Spec.Supervisor
 		}
@@ -207,7 +207,7 @@ func (s *State) checkNestedStrategies(n sup.Name, spec *sup.Spec) *sup.Problem {
 
 // hasKeysWithState reports whether keys would return after a restart of sub-supervisor n.
 func (s *State) hasKeysWithState(n sup.Name) bool {
-	t := s.trees.Get(topLevel(n))
+	t := s.trees.Get(TopLevel(n))
 	if t == nil {
 		return false
 	}

@@ -62,7 +62,7 @@ func (s *State) AwaitedPorts(c *Child) (ports []int) {
 	if len(c.Spec.Publish) == 0 || c.hasRunItsSpec() || c.Schedule != nil {
 		return nil
 	}
-	rec := s.Supervisor(topLevel(c.Key.Supervisor))
+	rec := s.Supervisor(TopLevel(c.Key.Supervisor))
 	for _, p := range c.Spec.Publish {
 		if rec != nil && rec.applying() && slices.Contains(rec.Op.Listening, p.Listen.Port()) {
 			ports = append(ports, p.Port)

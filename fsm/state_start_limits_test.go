@@ -59,7 +59,7 @@ func protectedStartsContinue(g *scenario, e Entry) func(Applied) {
 
 // correctRoutes applies the manifest in progress with other ports.
 func correctRoutes(g *scenario, c *Child) *Command {
-	t := g.s.trees.Get(topLevel(c.Key.Supervisor))
+	t := g.s.trees.Get(TopLevel(c.Key.Supervisor))
 	if t == nil || t.Pending == nil {
 		return nil
 	}

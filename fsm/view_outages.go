@@ -58,7 +58,7 @@ func (s *State) Shortfalls(now time.Time, extent Extent) (outages []Outage) {
 	history := &crashHistory{state: s, depth: loopEvents}
 	for sv := range s.supervisors.All() {
 		// The parent of a sub-supervisor restarts it, or stops too.
-		if rec := sv.record; extent == NoneReady && rec.Status == sup.StatusStopped && rec.Exceeded && rec.Name == topLevel(rec.Name) {
+		if rec := sv.record; extent == NoneReady && rec.Status == sup.StatusStopped && rec.Exceeded && rec.Name == TopLevel(rec.Name) {
 			outages = append(outages, Outage{sup.Key{Supervisor: rec.Name},
 				fmt.Sprintf("it has stopped (%s); see `supnode logs %s`, then apply a correction, "+
 					"resume it with `supnode restart`, or delete it with `supnode rm`", rec.Reason, rec.Name)})

@@ -17,7 +17,7 @@ func advise(format string, args ...any) string {
 // startRemedy says how to end the wait for the start of c. It prefers to end the operation that has begun
 // the start, because merely stopping the child would let that operation continue without it.
 func (s *State) startRemedy(c *Child) string {
-	sv, top := s.supervisors.Get(c.Key.Supervisor), topLevel(c.Key.Supervisor)
+	sv, top := s.supervisors.Get(c.Key.Supervisor), TopLevel(c.Key.Supervisor)
 	cancellable := s.findUpwards(c, s.isReleasedByCancel)
 	switch {
 	case c.Schedule != nil: // the stop also pauses the schedule
@@ -61,7 +61,7 @@ func thenStop(c *Child) string { return " and then " + advise("stop %s", c.Key) 
 func (s *State) stopRemedy(c *Child) string {
 	const consequence = ", which loses unsaved data"
 	acceptsRequests := !s.Supervisor(c.Key.Supervisor).stopping()
-	switch top := topLevel(c.Key.Supervisor); {
+	switch top := TopLevel(c.Key.Supervisor); {
 	case c.Now: // the child is already being killed
 	case s.Supervisor(top).stopping():
 		return advise("stop %s --now", top) + consequence

@@ -5,7 +5,7 @@ import sup "github.com/supnode/supnode/supervisor"
 // HasStateAt reports whether removing the supervisor or child at a path would delete saved state.
 func (s *State) HasStateAt(path sup.Name) bool {
 	k, isChild := path.Parent()
-	t := s.trees.Get(topLevel(path))
+	t := s.trees.Get(TopLevel(path))
 	if t == nil {
 		return false
 	}

@@ -12,12 +12,12 @@ import (
 // full manifest with ScaleBase and Resize. Until then its etag never matches, so that it cannot remove any
 // child.
 func (c Scale) Command() Command {
-	return Command{ApplyManifest: &ApplyManifest{Spec: sup.Spec{Name: topLevel(c.Set.Supervisor)}, IfMatch: "unresolved", Scale: &c}}
+	return Command{ApplyManifest: &ApplyManifest{Spec: sup.Spec{Name: TopLevel(c.Set.Supervisor)}, IfMatch: "unresolved", Scale: &c}}
 }
 
 // ScaleBase returns the current manifest that c modifies, conditional on its etag.
 func (s *State) ScaleBase(c *Scale) (*ApplyManifest, *sup.Problem) {
-	top := topLevel(c.Set.Supervisor)
+	top := TopLevel(c.Set.Supervisor)
 	for _, n := range []sup.Name{top, c.Set.Supervisor} {
 		switch rec := s.Supervisor(n); {
 		case rec == nil:
@@ -171,7 +171,7 @@ func (c *Scale) find(m *sup.Spec) (int, *sup.Problem) {
 	p := &sup.Problem{
 		Code: sup.CodeChildNotFound, Supervisor: c.Set.Supervisor, Child: c.Set.Child,
 		Detail: fmt.Sprintf("the manifest of %q has no replica set %s; declare it with count and apply the manifest",
-			topLevel(c.Set.Supervisor), c.Set),
+			TopLevel(c.Set.Supervisor), c.Set),
 	}
 	for i := 0; m != nil && i < len(m.Children); i++ {
 		switch child := &m.Children[i]; {

@@ -8,7 +8,7 @@ func SpreadGroup(c *Child) sup.Key {
 	if c.Spec.ReplicaOf != "" || !c.Spec.HasNamedVolume() || c.Spec.Schedule != nil || c.Spec.IsJob() {
 		return sup.Key{Supervisor: c.Key.Supervisor, Child: c.Spec.ReplicaOf}
 	}
-	return sup.Key{Supervisor: topLevel(c.Key.Supervisor), Child: sup.ChildID(programOf(c.Spec))} // no ID has a space
+	return sup.Key{Supervisor: TopLevel(c.Key.Supervisor), Child: sup.ChildID(programOf(c.Spec))} // no ID has a space
 }
 
 // GroupByNode counts the children of the SpreadGroup of c on each node. One that is down counts where its volume is.

@@ -39,7 +39,7 @@ func (s *State) RequestWait(n sup.Name, key string) sup.Wait {
 func (s *State) queueWait(sv *supervisor, q Queued) sup.Wait {
 	w := s.operationWait(sv)
 	w.Queued = true
-	top := topLevel(sv.record.Name)
+	top := TopLevel(sv.record.Name)
 	switch t := s.trees.Get(top); {
 	case t != nil && t.isRepeatedBy(q): // ending the operation would also fail q, which repeats it
 		w.Remedy = ""
