@@ -47,12 +47,13 @@ func TestGreedyCommandHarmsOnlyItself(t *testing.T) {
 	skipUnlessGuest(t, small)
 	for _, o := range overloads {
 		t.Run(o.name, func(t *testing.T) {
-			startNodeWith(t, 1, "", "")
 			flags := "-- " + loadProgram
 			if o.container {
 				flags = "--image " + loadImage + " -- /load"
+				startNodeWith(t, 1, "", "", "User=root") // nodes without TLS must run as one user
 				startContainerNode(t, 2, "")
 			} else {
+				startNodeWith(t, 1, "", "")
 				startNodeWith(t, 2, "", "")
 			}
 			neighbors := newNeighbors(t)
