@@ -171,6 +171,7 @@ func (tx *txn) treeStopped(rec *Supervisor, failedStart bool) {
 	case t.inherits():
 	case tx.has(feature.LastingState): // its children may have claimed retained state
 		t.detached.takeIf((*detachedCheckpoint).isTentative)
+		tx.retainCheckpoints(t, func(d *detachedCheckpoint) bool { return t.shelved.Get(d.Key) != nil })
 	default:
 		t.detached = checkpointSet{}
 	}
