@@ -125,7 +125,11 @@ func savedStates(s *State) map[sup.Key][]*Kept {
 		if c := s.Child(k); c != nil {
 			kept = c.Kept
 		}
-		add(k, cmp.Or(t.shelved.Get(k), t.detached.Get(k), &detachedCheckpoint{Kept: kept}).Kept)
+		shelved := t.shelved.Get(k)
+		if shelved != nil && !shelved.Kept.isState() { // the child of the start may have claimed retained state
+			shelved = nil
+		}
+		add(k, cmp.Or(shelved, t.detached.Get(k), &detachedCheckpoint{Kept: kept}).Kept)
 	}
 	for d := range t.removed.keys() {
 		add(d.Key, d.Kept)
