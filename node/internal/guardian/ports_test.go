@@ -85,8 +85,7 @@ func TestDialReachesEveryKindOfListener(t *testing.T) {
 		{"0.0.0.0", `setsockopt L, SOL_SOCKET, 25, "lo"`}, // SO_BINDTODEVICE
 		{"127.0.0.1", "if (fork) { close L; sleep } exit if fork; setsid; setuid(65534)"},
 	}
-	if l, err := net.Listen("tcp", "[::1]:0"); err == nil {
-		l.Close()
+	if hasIPv6() {
 		kinds = append(kinds, [][2]string{
 			{"::", ""}, {"::1", ""}, {"::ffff:127.0.0.1", ""},
 			{"::", "setsockopt L, Socket::IPPROTO_IPV6, Socket::IPV6_V6ONLY, 1"},
@@ -105,6 +104,14 @@ func TestDialReachesEveryKindOfListener(t *testing.T) {
 		r.Kill(agent.Kill{Key: s.Key, Inc: s.Inc})
 		r.waitEnd(s)
 	}
+}
+
+func hasIPv6() bool {
+	l, err := net.Listen("tcp", "[::1]:0")
+	if err == nil {
+		l.Close()
+	}
+	return err == nil
 }
 
 func needSockDiag(t *testing.T) {

@@ -42,8 +42,11 @@ func TestRemoteClientDoesNotComeFromLoopback(t *testing.T) {
 	if ranInParallel(t) {
 		return
 	}
-	r := newRig(t)
-	for _, host := range []string{"127.0.0.1", "0.0.0.0", "::"} {
+	r, hosts := newRig(t), []string{"127.0.0.1", "0.0.0.0"}
+	if hasIPv6() {
+		hosts = append(hosts, "::")
+	}
+	for _, host := range hosts {
 		port := machine.Base(1) + 1
 		s := r.serve(host, port, "")
 		for client, isLocal := range map[string]bool{"127.0.0.1": true, "::1": true, "192.0.2.1": false, "fe80::1": false} {
