@@ -193,7 +193,10 @@ func (p plannedStop) checkPeers() {
 	if !p.g.s.has(feature.SafeDeploys) || !isMember(p.child) || !p.g.s.serves(p.child) || p.why == WhyMove || p.isForced() {
 		return
 	}
-	peers := p.siblings(isMember)
+	sharesVolume := func(x *Child) bool {
+		return slices.ContainsFunc(volumeNames(x.Spec), func(name sup.ChildID) bool { return slices.Contains(volumeNames(p.child.Spec), name) })
+	}
+	peers := slices.DeleteFunc(p.siblings(isMember), sharesVolume) // live-change.md, Peers
 	for _, x := range peers {
 		// checkTurns covers a peer that the rollout has stopped. A cancellation reverts all such peers.
 		inTurn := x.inStep(stepActive) && !x.Step.Urgent || p.isRevert() && x.Turn != nil

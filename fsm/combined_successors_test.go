@@ -29,9 +29,10 @@ func (g *scenario) reshapeApp() *Command {
 // deploy is a rolling update in progress.
 type deploy struct {
 	id      uint64
-	removed []*Child         // the permanent children that ran when it began, and that its manifest omits
-	next    []sup.ChildSpec  // its manifest
-	before  map[sup.Key]bool // the children that existed when it began
+	removed []*Child                         // the permanent children that ran when it began, and that its manifest omits
+	next    []sup.ChildSpec                  // its manifest
+	before  map[sup.Key]bool                 // the children that existed when it began
+	specs   map[sup.ChildID][]*sup.ChildSpec // of the earlier children, by manifest ID
 }
 
 // areRelated reports whether a new child may be the successor of a removed one (S49).
@@ -78,11 +79,15 @@ func deploysKeepAVersion(g *scenario, e Entry) func(Applied) {
 
 func newDeploy(sv *supervisor, before []*Child) *deploy {
 	d := &deploy{id: sv.record.Rollout.ID, next: sv.record.Op.Next.Children, before: map[sup.Key]bool{}}
+	d.specs = map[sup.ChildID][]*sup.ChildSpec{}
 	if template := sv.record.Op.Next.ChildTemplate; template != nil {
 		d.next = []sup.ChildSpec{*template}
 	}
 	for _, c := range before {
 		d.before[c.Key] = true
+		if c.Key.Supervisor == sv.record.Name {
+			d.specs[c.Spec.ManifestID()] = append(d.specs[c.Spec.ManifestID()], c.Spec)
+		}
 		now := sv.children.Get(c.Key.Child)
 		isService := c.Phase == Running && c.Spec.Restart == sup.Permanent && !c.Spec.PerNode && !c.Spec.OneOff && !c.OnDemand
 		if c.Key.Supervisor == sv.record.Name && isService && now != nil && now.Step != nil && !sv.nextDeclares(c.Key.Child) {
@@ -104,8 +109,7 @@ func (d *deploy) forgetTerminated(e Entry) {
 // a possible predecessor (S49).
 func (d *deploy) checkSingletons(g *scenario, sv *supervisor) {
 	for _, old := range d.removed {
-		hasSuccessor := slices.ContainsFunc(d.next, func(next sup.ChildSpec) bool { return areRelated(old.Spec, &next) })
-		if c := g.s.Child(old.Key); hasSuccessor || c == nil || c.Phase == Unplaced {
+		if c := g.s.Child(old.Key); d.hasSuccessor(old.Spec.ManifestID()) || c == nil || c.Phase == Unplaced {
 			continue
 		}
 		for c := range sv.children.All() {
@@ -116,6 +120,13 @@ func (d *deploy) checkSingletons(g *scenario, sv *supervisor) {
 			}
 		}
 	}
+}
+
+// hasSuccessor reports whether a removed child or set may have a partner. One replica's port suffices for its set.
+func (d *deploy) hasSuccessor(id sup.ChildID) bool {
+	return slices.ContainsFunc(d.specs[id], func(old *sup.ChildSpec) bool {
+		return slices.ContainsFunc(d.next, func(next sup.ChildSpec) bool { return areRelated(old, &next) })
+	})
 }
 
 // checkOutcome checks that a failed apply has left each removed child, or a possible successor of it (S50, S50a).

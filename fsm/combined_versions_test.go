@@ -143,8 +143,8 @@ func setsScale(g *scenario) {
 		}
 		switch {
 		case p == nil:
-		case g.edited && p.Code == sup.CodeConflict && strings.Contains(p.Detail, "which is not in the manifest"):
-			// The scale would remove a child that was added manually (live-change.md, Limits).
+		case g.edited && (set.Supervisor != appName || strings.Contains(p.Detail, "which is not in the manifest")):
+			// The set's supervisor, or a child that the scale would remove, was added manually (live-change.md, Limits).
 		case p.Code == sup.CodeDuplicateChild && strings.HasPrefix(string(p.Child), string(set.Child)+"."):
 			// Another child has the ID of a new replica, and IDs are unique (S31).
 		case p.Code == sup.CodeInvalidSpec && slices.ContainsFunc(g.s.Replicas(set), cannotBeCopied):
