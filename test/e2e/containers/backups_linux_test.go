@@ -6,8 +6,12 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
+	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/machine"
 )
@@ -28,11 +32,14 @@ volumes: {data: {}, files: {}}
 `
 
 // startHostWithCgroup starts one node that can pause its containers.
-func (s *sandbox) startHostWithCgroup() *hosts {
-	cgroup := machine.TempCgroup(s.TB)
+func (s *sandbox) startHostWithCgroup() *hosts { return s.startHostIn(machine.TempCgroup(s.TB)) }
+
+func (s *sandbox) startHostIn(cgroup string) *hosts {
 	h := &hosts{s.StartHosts(harness.Config{Nodes: 1, Settings: fmt.Sprintf("exec: {cgroup: %q}", cgroup)})}
 	s.Cleanup(func() { // the cgroup can be removed only once it is empty
-		h.Kill("n1")
+		if h.Node("n1").Running() {
+			h.Kill("n1")
+		}
 		h.Await("cat "+cgroup+"/cgroup.events", "populated 0")
 	})
 	return h
@@ -65,4 +72,37 @@ func TestComposeVolumesAreBackedUpAndRestored(t *testing.T) {
 	h.Run(incarnation, before)
 	h.Run("supnode exec shop/db -- rm /data/note /files/note; supnode volumes restore shop/data --yes; supnode volumes restore shop/files --yes")
 	h.Await("supnode exec shop/db -- cat /data/note /files/note", "first\nsecond")
+}
+
+// A container exits only after the runtime has reaped the program of an exec, and a pause freezes the runtime too.
+func TestContainerExitsIfNodeDiesDuringPause(t *testing.T) {
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	s.Push("plain", "shop/plain:1", "")
+	cgroup := machine.TempCgroup(t)
+	h := s.startHostIn(cgroup)
+	s.Write("compose.yaml", s.Expand(backupProject))
+	h.Run("supnode apply --watch 0 compose.yaml; (supnode exec shop/db -- sleep 1000) > /dev/null 2>&1 &")
+	h.Await("pgrep -x sleep -a", "sleep 1000")
+	h.setUpBackups()
+	h.Run("(while supnode backups run shop/data; do :; done) > /dev/null 2>&1 &")
+	isFrozen := func() bool {
+		files, _ := filepath.Glob(cgroup + "/*/pausable-*/cgroup.events")
+		return slices.ContainsFunc(files, func(file string) bool {
+			events, _ := os.ReadFile(file)
+			return strings.Contains(string(events), "frozen 1")
+		})
+	}
+	await.True(t, "the node is suspended during a pause", func() bool {
+		h.Must(h.Node("n1").Pause())
+		if isFrozen() {
+			return true
+		}
+		h.Must(h.Node("n1").Resume())
+		return false
+	})
+	h.Kill("n1")
+	h.Await("cat "+cgroup+"/cgroup.events", "populated 0")
 }

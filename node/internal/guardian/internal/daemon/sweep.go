@@ -39,6 +39,9 @@ func (w *reaper) purge() {
 			w.endWait(c)
 		}
 	}
+	// A container cannot exit until the runtime has reaped the programs of probes and guests. The runtime is frozen
+	// with the container, and is not a descendant.
+	w.freezer.thaw()
 }
 
 // dying records when the current round of killing began.
