@@ -75,9 +75,10 @@ func (tx *txn) migrateSavedState() {
 
 // migrateRetainedKeys protects the keys that an eviction, or the end of an apply, would have deleted.
 func (tx *txn) migrateRetainedKeys() {
+	isLeftOver := tx.leftOverOrphans()
 	for t := range tx.trees.All() {
 		tx.editTree(t.Name)
-		tx.retainKeys(t, func(d *detachedCheckpoint) bool { return d.Orphan })
+		tx.retainKeys(t, isLeftOver)
 		if t.startMode() == startApply {
 			for _, d := range t.shelved.takeIf((*detachedCheckpoint).isKey) {
 				t.removed.put(d)
@@ -91,13 +92,26 @@ func (tx *txn) migrateRetainedKeys() {
 
 // migrateLastingState protects the checkpoints that an eviction, or the end of an apply, would have deleted.
 func (tx *txn) migrateLastingState() {
+	isLeftOver := tx.leftOverOrphans()
 	for t := range tx.trees.All() {
 		tx.editTree(t.Name)
-		tx.retainCheckpoints(t, func(d *detachedCheckpoint) bool { return d.Orphan })
+		tx.retainCheckpoints(t, isLeftOver)
 		if tx.Supervisor(t.Name).Status == sup.StatusStopped {
 			tx.exemptKeys(t)
 		}
 	}
+}
+
+// leftOverOrphans matches the orphaned checkpoints. In an upgrade to version 12 or later, it omits those of children
+// that a start has yet to add, because the start looks for them only in tree.detached.
+func (s *State) leftOverOrphans() func(*detachedCheckpoint) bool {
+	awaited := keySet{}
+	for sv := range s.supervisors.All() {
+		if op := sv.record.Op; op != nil && s.has(feature.LastingState) {
+			awaited.add(sv.record.Name, &sup.Spec{Children: op.Rest})
+		}
+	}
+	return func(d *detachedCheckpoint) bool { return d.Orphan && !awaited[d.Key] }
 }
 
 // migrateMixed replaces Supervisor.Mixed by Attempted. The failed manifests are not known, so every
