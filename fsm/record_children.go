@@ -11,25 +11,26 @@ import (
 
 // supervisor holds the records of a supervisor and its children, and indexes derived from them.
 type supervisor struct {
-	record        *Supervisor
-	children      ordered.Map[sup.ChildID, Child]
-	onNode        map[sup.NodeName]int // held slots by node; without zeros
-	occupied      int                  // slots that are held
-	active        int                  // slots that are Running
-	wants         int                  // slots that want a node
-	dues          int                  // slots that are Due
-	subs          int                  // children that are supervisors
-	kept          int                  // bytes of all children's checkpoints
-	scheduled     int                  // children that have a schedule
-	dueFrom       uint64               // no child with a lower Order is Due
-	unended       uint64               // Order at which hasUnfinishedSignificant resumes its search (S38)
-	nextPositions map[sup.ChildID]int  // positions of the children in the manifest indexedNext
-	indexedNext   *sup.Spec
-	replicas      replicaIndex
-	sharer        *specSharer // nil until a child has a shared spec
-	steps         *stepIndex  // index of the running rollout, or nil
-	paced         bool        // listed in State.paced
-	touched       bool        // changed by this entry and not yet advanced
+	record           *Supervisor
+	children         ordered.Map[sup.ChildID, Child]
+	onNode           map[sup.NodeName]int // held slots by node; without zeros
+	occupied         int                  // slots that are held
+	active           int                  // slots that are Running
+	wants            int                  // slots that want a node
+	dues             int                  // slots that are Due
+	subs             int                  // children that are supervisors
+	kept             int                  // bytes of all children's checkpoints
+	scheduled        int                  // children that have a schedule
+	dueFrom          uint64               // no child with a lower Order is Due
+	unended          uint64               // Order at which hasUnfinishedSignificant resumes its search (S38)
+	nextPositions    map[sup.ChildID]int  // positions of the children in the manifest indexedNext
+	nextLastReplicas map[sup.ChildID]int  // see lastReplicas
+	indexedNext      *sup.Spec
+	replicas         replicaIndex
+	sharer           *specSharer // nil until a child has a shared spec
+	steps            *stepIndex  // index of the running rollout, or nil
+	paced            bool        // listed in State.paced
+	touched          bool        // changed by this entry and not yet advanced
 }
 
 func newSupervisor(head *Supervisor) *supervisor {

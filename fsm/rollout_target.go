@@ -65,6 +65,26 @@ func (sv *supervisor) indexNextSpecs() {
 	for i := range next.Children {
 		sv.nextPositions[next.Children[i].ID] = i
 	}
+	sv.nextLastReplicas = lastReplicas(next)
+}
+
+// lastReplicas returns the highest number of a replica for each set of an expanded manifest.
+func lastReplicas(m *sup.Spec) map[sup.ChildID]int {
+	last := map[sup.ChildID]int{}
+	for i := range m.Children {
+		if c := &m.Children[i]; c.ReplicaOf != "" && !c.PerNode {
+			last[c.ReplicaOf] = max(last[c.ReplicaOf], replicaNumber(c))
+		}
+	}
+	return last
+}
+
+// lastNextReplica returns the highest number that the manifest being applied has in a set, or 0. Readers may call it.
+func (sv *supervisor) lastNextReplica(set sup.ChildID) int {
+	if next := sv.record.Op.Next; sv.indexedNext != next {
+		return lastReplicas(next)[set]
+	}
+	return sv.nextLastReplicas[set]
 }
 
 // nextDeclares reports whether the manifest being applied has a child. Unlike nextSpec, it never builds the
