@@ -29,6 +29,7 @@ func (s *State) ScaleBase(c *Scale) (*ApplyManifest, *sup.Problem) {
 		}
 	}
 	apply := &ApplyManifest{Spec: s.currentSpec(s.supervisors.Get(top)), Home: s.Home(top), IfMatch: s.ETag(top), Force: c.Force}
+	apply.Spec = s.withCurrentSubtrees(top, apply.Spec)
 	if child := s.undeclaredInScale(c.Set.Supervisor, &apply.Spec); child != nil {
 		return nil, c.conflict("that would remove %s, which is not in the manifest; declare or terminate it first", child.Key)
 	}
@@ -39,6 +40,30 @@ func (s *State) ScaleBase(c *Scale) (*ApplyManifest, *sup.Problem) {
 		apply.Scaled = new(c.Set)
 	}
 	return apply, nil
+}
+
+// withCurrentSubtrees returns the manifest m of supervisor n with the specs that the children of its sub-supervisors
+// have now. They differ if a start has continued after the failure of an apply, and a scale must not undo that.
+func (s *State) withCurrentSubtrees(n sup.Name, m sup.Spec) sup.Spec {
+	sv := s.supervisors.Get(n)
+	if sv.subs == 0 && !sv.record.Partial {
+		return m
+	}
+	m.Children = slices.Clone(m.Children)
+	for i := range m.Children {
+		spec := &m.Children[i]
+		c := sv.children.Get(spec.ID)
+		if c == nil || !c.isListed() {
+			continue
+		}
+		if sv.record.Partial {
+			*spec = *s.specWithNames(c)
+		}
+		if c.IsSupervisor() && c.Phase == Running && spec.Supervisor != nil {
+			spec.Supervisor = new(s.withCurrentSubtrees(n.Sub(spec.ID), *spec.Supervisor))
+		}
+	}
+	return m
 }
 
 // undeclaredInScale returns a manually added child that a scale in supervisor n would remove, or nil. The apply makes
