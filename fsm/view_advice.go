@@ -25,7 +25,7 @@ func (s *State) appendAdvice(advice []string, sv *supervisor) []string {
 			advice = s.appendAdvice(advice, s.subtree(c))
 		case !seen[set] && c.Phase == Running:
 			seen[set] = true
-			if n := sv.replicasBeside(c); n > 1 && s.wouldSpread(c) {
+			if n := sv.replicasBeside(c); n > 1 && s.wouldSpreadSet(sv, set) {
 				advice = append(advice, fmt.Sprintf("all %d replicas of %s run on %s; to spread them, run `supnode nodes rebalance`",
 					n, c.Key.Supervisor.Sub(set), c.Node))
 			}
@@ -43,6 +43,17 @@ func (sv *supervisor) replicasBeside(c *Child) int {
 		}
 	}
 	return len(members)
+}
+
+// wouldSpreadSet reports whether PlanRebalance could move each replica of a set. Their specs may differ, and it tries
+// only one.
+func (s *State) wouldSpreadSet(sv *supervisor, set sup.ChildID) bool {
+	for id := range sv.replicas.members[set] { // any order: a condition on all
+		if !s.wouldSpread(sv.children.Get(id)) {
+			return false
+		}
+	}
+	return true
 }
 
 // wouldSpread reports whether PlanRebalance would move c, whose node has all replicas of its set.
