@@ -32,6 +32,9 @@ func (s *State) Export(n sup.Name, number uint64) (sup.Spec, *sup.Problem) {
 			return prepared, nil
 		}
 	}
+	if _, wrong := last.WithoutVolumeDefaults().Prepared(); wrong != nil { // it was reconstructed from such children
+		return current, nil
+	}
 	return *revision, nil
 }
 
