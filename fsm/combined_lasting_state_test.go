@@ -55,7 +55,11 @@ func stateLasts(g *scenario, e Entry) func(Applied) {
 	t := g.s.trees.Get(appName)
 	if t == nil {
 		clear(g.provisional)
-		return nil
+		return func(Applied) { // an upgrade from a version without trees may come during a first start
+			if g.s.trees.Get(appName) != nil {
+				g.trackProvisional(nil, savedStates(g.s), nil)
+			}
+		}
 	}
 	before, arguments := savedStates(g.s), keysWithArguments(g.s)
 	deletable, finishing := keySet{}, keySet{}

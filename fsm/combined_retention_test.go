@@ -225,7 +225,11 @@ func (g *scenario) isPermanentPath(m *sup.Spec, k sup.Key, e Entry) bool {
 func (g *scenario) trackTerminations(e Entry) {
 	maps.DeleteFunc(g.terminating, func(k sup.Key, _ bool) bool {
 		c := g.s.Child(k)
-		return c == nil || c.Why != WhyTerminate && !c.Final
+		if c == nil { // what a start has retained in case it fails is deleted at its end
+			app := g.s.Supervisor(appName)
+			return app == nil || !app.starting()
+		}
+		return c.Why != WhyTerminate && !c.Final
 	})
 	for _, c := range e.Commands {
 		if c.TerminateChild != nil {

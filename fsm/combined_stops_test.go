@@ -88,8 +88,10 @@ func (p plannedStop) hasCommand(match func(Command) bool) bool {
 	return slices.ContainsFunc(p.entry.Commands, match)
 }
 
+// restartsChild reports whether x restarts this one child, which replacing its checkpoint does too.
 func (p plannedStop) restartsChild(x Command) bool {
-	return x.RestartChild != nil && x.RestartChild.Key == p.child.Key
+	return x.RestartChild != nil && x.RestartChild.Key == p.child.Key ||
+		x.Checkpoint != nil && x.Checkpoint.Key == p.child.Key && p.child.Fenced
 }
 
 // meetsDeadline reports whether x stops the child because its node's shutdown cannot wait, or says that the node has.
@@ -193,14 +195,16 @@ func (p plannedStop) checkPeers() {
 	if !p.g.s.has(feature.SafeDeploys) || !isMember(p.child) || !p.g.s.serves(p.child) || p.why == WhyMove || p.isForced() {
 		return
 	}
-	sharesVolume := func(x *Child) bool {
-		return slices.ContainsFunc(volumeNames(x.Spec), func(name sup.ChildID) bool { return slices.Contains(volumeNames(p.child.Spec), name) })
+	peersOf := func(c *Child, among []*Child) []*Child { // their volumes are separate (live-change.md, Peers)
+		return slices.DeleteFunc(slices.Clone(among), func(x *Child) bool {
+			return slices.ContainsFunc(volumeNames(x.Spec), func(name sup.ChildID) bool { return slices.Contains(volumeNames(c.Spec), name) })
+		})
 	}
-	peers := slices.DeleteFunc(p.siblings(isMember), sharesVolume) // live-change.md, Peers
+	peers := peersOf(p.child, p.siblings(isMember))
 	for _, x := range peers {
 		// checkTurns covers a peer that the rollout has stopped. A cancellation reverts all such peers.
 		inTurn := x.inStep(stepActive) && !x.Step.Urgent || p.isRevert() && x.Turn != nil
-		if len(peers) >= 2 && !p.standsIn(x) && !inTurn {
+		if len(peersOf(x, peers)) > 0 && !p.standsIn(x) && !inTurn {
 			p.g.Fatalf("%s was stopped although its peer is %s", p.child.Key, compact(x))
 		}
 	}

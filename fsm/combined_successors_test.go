@@ -84,7 +84,7 @@ func newDeploy(sv *supervisor, before []*Child) *deploy {
 		d.next = []sup.ChildSpec{*template}
 	}
 	for _, c := range before {
-		d.before[c.Key] = true
+		d.before[c.Key] = c.Parked == notParked // the previous apply may have removed it in this entry
 		if c.Key.Supervisor == sv.record.Name {
 			d.specs[c.Spec.ManifestID()] = append(d.specs[c.Spec.ManifestID()], c.Spec)
 		}
@@ -100,7 +100,10 @@ func newDeploy(sv *supervisor, before []*Child) *deploy {
 // forgetTerminated leaves out the children that a request has removed (live-change.md, Concurrent operations). Its
 // target may be the heir of any of them.
 func (d *deploy) forgetTerminated(e Entry) {
-	if slices.ContainsFunc(e.Commands, func(c Command) bool { return c.TerminateChild != nil || c.StopSupervisor != nil }) {
+	terminates := func(c Command) bool {
+		return c.TerminateChild != nil || c.StopSupervisor != nil || c.Checkpoint != nil && c.Checkpoint.Delete
+	}
+	if slices.ContainsFunc(e.Commands, terminates) {
 		d.removed = nil
 	}
 }
@@ -135,8 +138,12 @@ func (d *deploy) checkOutcome(g *scenario, sv *supervisor) {
 		return
 	}
 	for _, old := range d.removed {
-		// A successor that is not permanent is removed when it exits (S3).
-		survives := slices.ContainsFunc(d.next, func(next sup.ChildSpec) bool { return next.Restart == sup.Temporary && areRelated(old.Spec, &next) })
+		survives := slices.ContainsFunc(d.next, func(next sup.ChildSpec) bool { // a successor may be removed when it exits
+			if sv.record.hasTemplate() {
+				return next.Restart != sup.Permanent // S3, S4
+			}
+			return next.Restart == sup.Temporary && areRelated(old.Spec, &next) // S3
+		})
 		for c := range sv.children.All() {
 			isChanged := !d.before[c.Key] || len(claimsOf(appName, c.Spec)) > 0
 			survives = survives || c.Key == old.Key || isChanged && areRelated(old.Spec, c.Spec)

@@ -81,7 +81,7 @@ func exportApplies(g *scenario, rec *Supervisor) {
 		g.Fatalf("no export: %v", err)
 	}
 	prepared, wrong := m.Prepared()
-	if t := g.s.trees.Get(appName); wrong != nil && t != nil && t.manifest() == nil && len(t.Attempted) > 0 {
+	if t := g.s.trees.Get(appName); wrong != nil && t != nil && lacksValidRevision(t) {
 		// No revision decides the conflict, so the export must leave the choice to the user (live-change.md).
 		current, _ := g.s.Manifest(appName, 0)
 		exported := specsByID(&m)
@@ -102,28 +102,37 @@ func exportApplies(g *scenario, rec *Supervisor) {
 	if rec.Status == sup.StatusStopped { // its names, ports and secrets are not reserved (saved-state.md, Returning children)
 		return
 	}
-	if _, p := g.s.Changes(&prepared); p != nil && !refusesRollbackOfSchedule(g, &prepared, p) {
+	if _, p := g.s.Changes(&prepared); p != nil && !refusesRollback(g, &prepared, p) {
 		g.Fatalf("the export is refused: %s\n%s", p.Detail, compact(m))
 	}
 }
 
-// refusesRollbackOfSchedule reports whether p says that the export would add or remove a schedule, and the
-// export does so only to undo a failed apply. The user must then terminate the child (live-change.md, Export and etags).
-func refusesRollbackOfSchedule(g *scenario, export *sup.Spec, p *sup.Problem) bool {
-	t, expanded := g.s.trees.Get(appName), g.s.expanded(export)
-	refusal := g.s.supervisors.Get(appName).checkScheduleChanges(expanded)
-	if refusal == nil || refusal.Detail != p.Detail || t.manifest() == nil {
+// lacksValidRevision reports whether no manifest has succeeded, or the children may come from a revision that was
+// reconstructed with their conflicts after a corrected start (S55a).
+func lacksValidRevision(t *tree) bool {
+	if t.manifest() == nil {
+		return len(t.Attempted) > 0
+	}
+	first, _ := Uniform(*t.Revisions[0].manifest(), nil).Collapsed()
+	_, conflicts := first.WithoutVolumeDefaults().Prepared()
+	return t.Revisions[0].Number == 1 && conflicts != nil
+}
+
+// refusesRollback reports whether the export undoes a failed apply, and p refuses that for a schedule or as it
+// would refuse a rollback (live-change.md, Export and etags).
+func refusesRollback(g *scenario, export *sup.Spec, p *sup.Problem) bool {
+	last := g.s.trees.Get(appName).manifest()
+	if last == nil {
 		return false
 	}
 	current, _ := g.s.Manifest(appName, 0)
-	current, _ = Uniform(current, t.manifest()).Collapsed()
-	if _, conflicts := current.WithoutVolumeDefaults().Prepared(); conflicts == nil { // nothing needed to be undone
+	uniform, _ := Uniform(current, last).Collapsed()
+	if _, conflicts := uniform.WithoutVolumeDefaults().Prepared(); conflicts == nil { // nothing needed to be undone
 		return false
 	}
-	exported := specsByID(expanded)[p.Child]
-	return t.attempted(exported.ManifestID()) && slices.ContainsFunc(t.manifest().Children, func(c sup.ChildSpec) bool {
-		return c.ManifestID() == exported.ManifestID() && (c.Schedule == nil) == (exported.Schedule == nil)
-	})
+	ofSchedule := g.s.supervisors.Get(appName).checkScheduleChanges(g.s.expanded(export))
+	_, ofRollback := g.s.Changes(last)
+	return ofSchedule != nil && ofSchedule.Detail == p.Detail || ofRollback != nil && ofRollback.Code == p.Code
 }
 
 // setsScale checks that every set can shrink and grow, and that this stops nothing else.
