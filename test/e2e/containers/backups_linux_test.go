@@ -6,12 +6,8 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
-	"slices"
-	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/machine"
 )
@@ -86,23 +82,10 @@ func TestContainerExitsIfNodeDiesDuringPause(t *testing.T) {
 	s.Write("compose.yaml", s.Expand(backupProject))
 	h.Run("supnode apply --watch 0 compose.yaml; (supnode exec shop/db -- sleep 1000) > /dev/null 2>&1 &")
 	h.Await("pgrep -x sleep -a", "sleep 1000")
+	s.Write("cp", "#!/bin/sh\n[ \"$1\" = -a ] && exec sleep 600\n") // the pause lasts until max_pause
+	h.Run("chmod +x cp; mount --bind cp $(command -v cp)")
 	h.setUpBackups()
-	h.Run("(while supnode backups run shop/data; do :; done) > /dev/null 2>&1 &")
-	isFrozen := func() bool {
-		files, _ := filepath.Glob(cgroup + "/*/pausable-*/cgroup.events")
-		return slices.ContainsFunc(files, func(file string) bool {
-			events, _ := os.ReadFile(file)
-			return strings.Contains(string(events), "frozen 1")
-		})
-	}
-	await.True(t, "the node is suspended during a pause", func() bool {
-		h.Must(h.Node("n1").Pause())
-		if isFrozen() {
-			return true
-		}
-		h.Must(h.Node("n1").Resume())
-		return false
-	})
+	h.Await("cat "+cgroup+"/*/pausable-*/cgroup.events", "frozen 1")
 	h.Kill("n1")
 	h.Await("cat "+cgroup+"/cgroup.events", "populated 0")
 }
