@@ -101,3 +101,27 @@ func TestEnsureAfterTooManyRestarts(t *testing.T) {
 		}
 	}
 }
+
+func TestEnsureRecognizesARevisionWithEarlierDefaults(t *testing.T) {
+	app := func(version string) Spec {
+		return Spec{Name: "app", Children: []ChildSpec{
+			{ID: "db", Behavior: ExecBehavior, Args: Args(ExecArgs{Image: "db:1"})},
+			{ID: "web", Count: new(2), Behavior: ExecBehavior, Args: Args(ExecArgs{Command: "/opt/web-" + version})},
+		}}
+	}
+	exported := func(version string) Spec { // it writes out what differs from today's defaults
+		s := app(version)
+		s.Intensity, s.Selector = new(DefaultIntensity), LocalFirst
+		s.Children[0].Args = Args(ExecArgs{Image: "db:1", Network: NetworkHost})
+		for i := range s.Children {
+			s.Children[i].ShutdownTimeout = new(DefaultShutdownTimeout)
+		}
+		return s
+	}
+	for version, want := range map[string]string{"1": "resume;", "2": "resume;", "3": "keep;"} {
+		c := &crashedCluster{revisions: []Spec{exported("1"), exported("2")}}
+		if _, err := Ensure(t.Context(), c, app(version)); err != nil || c.did != want {
+			t.Errorf("with version %s, Ensure did %q and returned %v, want %q", version, c.did, err, want)
+		}
+	}
+}

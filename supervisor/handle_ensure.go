@@ -87,6 +87,7 @@ func (h *Handle) isNewManifest(ctx context.Context, o Options) bool {
 			return NetworkHost
 		})
 	}
+	earlier := withEarlierDefaults(o)
 	o, invalid := withDefaultNetworks(o).Prepared()
 	revisions, err := h.History(ctx)
 	if err != nil || len(invalid) > 0 {
@@ -97,11 +98,22 @@ func (h *Handle) isNewManifest(ctx context.Context, o Options) bool {
 		if err != nil {
 			return false
 		}
-		if recorded, _ := withDefaultNetworks(export.Manifest).Prepared(); recorded.Matches(o) {
+		if recorded, _ := withDefaultNetworks(export.Manifest).Prepared(); recorded.Matches(o) || recorded.Matches(earlier) {
 			return false
 		}
 	}
 	return true
+}
+
+// withEarlierDefaults prepares o as releases before format 12 did. The revisions that they recorded keep those defaults.
+func withEarlierDefaults(o Options) Spec {
+	o = o.WithNetworks(func(Key, *ChildSpec) Network { return NetworkHost })
+	o.Intensity = cmp.Or(o.Intensity, new(DefaultIntensity))
+	o, _ = o.Prepared() // the caller checks it
+	for _, c := range o.Workers(o.Name, DeclaredWorkers) {
+		c.Implied = nil
+	}
+	return o
 }
 
 // needsUpgrade reports whether a request was refused because the cluster or the node is too old for it.
