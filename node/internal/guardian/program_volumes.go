@@ -80,6 +80,12 @@ func (p Program) adopts(pool *account.Pool, dir string, who *account.Credentials
 	return account.IsPoolID(owner) && !isShared
 }
 
+// belongsToAnApp reports whether the owner of a volume is the account of an app on some host.
+func belongsToAnApp(dir string) bool {
+	info, err := os.Stat(dir)
+	return err == nil && account.IsPoolID(info.Sys().(*syscall.Stat_t).Uid)
+}
+
 // checkOwner refuses a volume that only another user can write to.
 func checkOwner(name sup.ChildID, dir string, who *account.Credentials) error {
 	info, err := os.Stat(dir)

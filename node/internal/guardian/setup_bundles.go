@@ -104,10 +104,16 @@ func (r *Runner) ownVolume(p Program, name sup.ChildID, dir string, who *account
 			return err
 		}
 	}
-	if !isShared && p.adopts(pool, dir, who) {
-		if err := who.Adopt(dir); err != nil {
-			return fmt.Errorf("give volume %s to user %d: %w", name, who.UID, err)
-		}
+	var err error
+	switch {
+	case !p.adopts(pool, dir, who):
+	case !isShared:
+		err = who.Adopt(dir)
+	case pool.Has(who) && belongsToAnApp(dir):
+		err = who.Inherit(dir)
+	}
+	if err != nil {
+		return fmt.Errorf("give volume %s to user %d: %w", name, who.UID, err)
 	}
 	return checkOwner(name, dir, who)
 }

@@ -68,24 +68,50 @@ func (p *Pool) Share(dir string, others fs.FileMode, who *Credentials) error {
 		aclEntry{Tag: tagMask, Permissions: allow}, aclEntry{Tag: tagOther, Permissions: outsiders})
 	stored, _ := binary.Append(binary.LittleEndian.AppendUint32(nil, aclVersion), binary.LittleEndian, entries) // the type is fixed
 	if err := unix.Setxattr(dir, aclAttribute, stored, 0); err != nil {
-		return fmt.Errorf("close %s to other apps with an access control list: %w", dir, err)
+		return fmt.Errorf("close %s to other apps, which needs POSIX access control lists (ZFS: acltype=posix): %w", dir, err)
 	}
 	return nil
 }
 
-// Adopt gives the files in a directory to the user. The directory itself comes last, so that its owner shows whether
-// the work is complete.
+// Adopt gives the files in a directory to the user.
 func (c *Credentials) Adopt(dir string) error {
+	return changeOwners(dir, func(*syscall.Stat_t) (uid, gid int) { return c.Owner() })
+}
+
+// Inherit is like Adopt for a directory that others use too. It replaces only the IDs that the user's app had on
+// another host.
+func (c *Credentials) Inherit(dir string) error {
+	return changeOwners(dir, func(file *syscall.Stat_t) (uid, gid int) {
+		uid, gid = c.Owner()
+		if !IsPoolID(file.Uid) {
+			uid = -1
+		}
+		if !IsPoolID(file.Gid) {
+			gid = -1
+		}
+		return uid, gid
+	})
+}
+
+// changeOwners gives each file in a directory the IDs that owner returns. The directory itself comes last, so that
+// its owner shows whether the work is complete.
+func changeOwners(dir string, owner func(*syscall.Stat_t) (uid, gid int)) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return err
 	}
 	defer root.Close()
-	top, err := root.Stat(".")
+	info, err := root.Stat(".")
 	if err != nil {
 		return err
 	}
-	uid, gid := c.Owner()
+	top := info.Sys().(*syscall.Stat_t)
+	change := func(name string, file *syscall.Stat_t) error {
+		if uid, gid := owner(file); uid >= 0 || gid >= 0 { // even a chown that changes no ID clears the setuid bit
+			return root.Lchown(name, uid, gid)
+		}
+		return nil
+	}
 	err = fs.WalkDir(root.FS(), ".", func(name string, e fs.DirEntry, err error) error {
 		if err != nil || name == "." {
 			return err
@@ -94,13 +120,14 @@ func (c *Credentials) Adopt(dir string) error {
 		if err != nil {
 			return err
 		}
-		if file := info.Sys().(*syscall.Stat_t); !e.IsDir() && file.Nlink > 1 && file.Uid != top.Sys().(*syscall.Stat_t).Uid {
+		file := info.Sys().(*syscall.Stat_t)
+		if !e.IsDir() && file.Nlink > 1 && file.Uid != top.Uid {
 			return nil // it may be a link to a file of the host
 		}
-		return root.Lchown(name, uid, gid)
+		return change(name, file)
 	})
 	if err != nil {
 		return err
 	}
-	return root.Lchown(".", uid, gid)
+	return change(".", top)
 }
