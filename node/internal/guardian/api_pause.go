@@ -54,7 +54,7 @@ func (r *Runner) Pause(ctx context.Context, volumes []sup.Key, limit time.Durati
 	case boottime.Now() >= until:
 		return ErrPauseTooLong
 	case !stayedFrozen:
-		return errors.New("another program has thawed a child's cgroup")
+		return errors.New("a lapse of the node's lease, or another program, has thawed a child's cgroup")
 	}
 	return err
 }
