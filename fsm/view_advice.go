@@ -48,8 +48,9 @@ func (sv *supervisor) replicasBeside(c *Child) int {
 // wouldSpreadSet reports whether PlanRebalance could move each replica of a set. Their specs may differ, and it tries
 // only one.
 func (s *State) wouldSpreadSet(sv *supervisor, set sup.ChildID) bool {
+	b := &balance{s: s}                        // it adds up the reserved memory only once
 	for id := range sv.replicas.members[set] { // any order: a condition on all
-		if !s.wouldSpread(sv.children.Get(id)) {
+		if !s.wouldSpread(b, sv.children.Get(id)) {
 			return false
 		}
 	}
@@ -57,13 +58,12 @@ func (s *State) wouldSpreadSet(sv *supervisor, set sup.ChildID) bool {
 }
 
 // wouldSpread reports whether PlanRebalance would move c, whose node has all replicas of its set.
-func (s *State) wouldSpread(c *Child) bool {
+func (s *State) wouldSpread(b *balance, c *Child) bool {
 	node := s.Node(c.Node)
 	nodeRunsIt := node.Status == MemberUp && node.Session == c.Session // the children of an ended session are freed in batches
 	if !nodeRunsIt || s.Selector(c).Kind != sup.SelectSpread || !s.isMovable(c) || !s.isFreelyPlaced(c) {
 		return false
 	}
-	b := balance{s: s}
 	return slices.ContainsFunc(s.members, func(m *member) bool {
 		return m.node.Name != c.Node && m.node.Status == MemberUp && b.fits(c, &nodeLoad{node: m.node})
 	})
