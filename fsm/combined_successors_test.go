@@ -33,6 +33,8 @@ type deploy struct {
 	next    []sup.ChildSpec                  // its manifest
 	before  map[sup.Key]bool                 // the children that existed when it began
 	specs   map[sup.ChildID][]*sup.ChildSpec // of the earlier children, by manifest ID
+
+	completed bool // a child has exited cleanly
 }
 
 // areRelated reports whether a new child may be the successor of a removed one (S49).
@@ -57,6 +59,9 @@ func deploysKeepAVersion(g *scenario, e Entry) func(Applied) {
 			n, rec := sv.record.Name, sv.record
 			if d := g.deploys[n]; d != nil {
 				d.forgetTerminated(e)
+				d.completed = d.completed || slices.ContainsFunc(e.Commands, func(c Command) bool {
+					return c.Report != nil && c.Report.Key.Supervisor == n && c.Report.Reason.Clean()
+				})
 				if rec.rolling() && rec.Rollout.ID == d.id {
 					d.checkSingletons(g, sv)
 					if !rec.Rollout.Stepping && !rec.Rollout.Halted { // all turns have succeeded (S50a)
@@ -140,7 +145,7 @@ func (d *deploy) checkOutcome(g *scenario, sv *supervisor) {
 	for _, old := range d.removed {
 		survives := slices.ContainsFunc(d.next, func(next sup.ChildSpec) bool { // a successor may be removed when it exits
 			if sv.record.hasTemplate() {
-				return next.Restart != sup.Permanent // S3, S4
+				return next.Restart == sup.Temporary || next.Restart == sup.Transient && d.completed // supervision.md, simple_one_for_one
 			}
 			return next.Restart == sup.Temporary && areRelated(old.Spec, &next) // S3
 		})

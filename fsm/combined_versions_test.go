@@ -107,21 +107,26 @@ func exportApplies(g *scenario, rec *Supervisor) {
 	}
 }
 
-// lacksValidRevision reports whether no manifest has succeeded, or the children may come from a revision that was
-// reconstructed with their conflicts after a corrected start (S55a).
+// lacksValidRevision reports whether no manifest has succeeded, or the children come from a revision that was
+// reconstructed with the conflicts of a corrected start (live-change.md, Export and etags).
 func lacksValidRevision(t *tree) bool {
 	if t.manifest() == nil {
 		return len(t.Attempted) > 0
 	}
-	first, _ := Uniform(*t.Revisions[0].manifest(), nil).Collapsed()
-	_, conflicts := first.WithoutVolumeDefaults().Prepared()
-	return t.Revisions[0].Number == 1 && conflicts != nil
+	hasConflicts := func(revision *sup.Spec) bool {
+		m, _ := Uniform(*revision, nil).Collapsed()
+		_, conflicts := m.WithoutVolumeDefaults().Prepared()
+		return conflicts != nil
+	}
+	rolledBack := len(t.Attempted) == 0 && hasConflicts(t.Revisions[0].manifest()) // a start attempts nothing
+	return rolledBack || hasConflicts(t.manifest())
 }
 
 // refusesRollback reports whether the export undoes a failed apply, and p refuses that for a schedule or as it
 // would refuse a rollback (live-change.md, Export and etags).
 func refusesRollback(g *scenario, export *sup.Spec, p *sup.Problem) bool {
-	last := g.s.trees.Get(appName).manifest()
+	t := g.s.trees.Get(appName)
+	last := t.manifest()
 	if last == nil {
 		return false
 	}
@@ -130,9 +135,12 @@ func refusesRollback(g *scenario, export *sup.Spec, p *sup.Problem) bool {
 	if _, conflicts := uniform.WithoutVolumeDefaults().Prepared(); conflicts == nil { // nothing needed to be undone
 		return false
 	}
-	ofSchedule := g.s.supervisors.Get(appName).checkScheduleChanges(g.s.expanded(export))
+	expanded := g.s.expanded(export)
+	if refusal := g.s.supervisors.Get(appName).checkScheduleChanges(expanded); refusal != nil && refusal.Detail == p.Detail {
+		return t.attempted(specsByID(expanded)[p.Child].ManifestID())
+	}
 	_, ofRollback := g.s.Changes(last)
-	return ofSchedule != nil && ofSchedule.Detail == p.Detail || ofRollback != nil && ofRollback.Code == p.Code
+	return ofRollback != nil && ofRollback.Detail == p.Detail
 }
 
 // setsScale checks that every set can shrink and grow, and that this stops nothing else.
