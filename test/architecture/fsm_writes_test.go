@@ -15,6 +15,7 @@ var mayWrite = map[string]string{
 	"State.salvage":                 "it fills a new state",
 	"State.withoutSupervisors":      "it fills a new state",
 	"State.namedSubtree":            "it modifies a copy of the children",
+	"State.withCurrentSubtrees":     "it modifies a copy of the children",
 	"tree.retainedSpec":             "it fills a slice that it has just made",
 	"Uniform":                       "it modifies a copy of the children",
 	"Scale.Resize":                  "it modifies copies of the manifest",
