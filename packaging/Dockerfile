@@ -2,7 +2,7 @@
 #
 # docker build -f packaging/Dockerfile --tag=supnode .
 # sed 's,allow: \[\],allow: [/usr/**],' packaging/supnode.yaml > supnode-docker.yaml
-# docker run -d --name=supnode --restart unless-stopped --stop-timeout 90 \
+# docker run -d --name=supnode --restart unless-stopped --stop-timeout 1000 \
 #   -v supnode:/var/lib/supnode -v supnode-volumes:/var/lib/supnode-volumes \
 #   -v "$PWD/supnode-docker.yaml:/etc/supnode/supnode.yaml:ro" supnode
 #
