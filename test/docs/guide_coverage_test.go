@@ -29,7 +29,7 @@ var (
 	password    = part{page: "guides/https.md", from: "Add a password or other middleware", to: "Show a maintenance page", actions: "password"}
 	removal     = part{page: "operating/hosts.md", from: "Remove an app", actions: "remove"}
 	growth      = part{page: "operating/hosts.md", from: "Add hosts", to: "Change the address of a host", actions: "growth"}
-	outage      = part{page: "operating/outages.md", from: "Try an outage", to: "Inspect a cluster that has no leader", actions: "outage"}
+	outage      = part{page: "operating/outages.md", from: "Try an outage", to: "Shut down the whole cluster", actions: "outage"}
 	quorumLoss  = part{page: "operating/recovery.md", from: "Recover from quorum loss", to: "Rebuild a cluster from its backups", actions: "quorum-loss"}
 	freeSpace   = part{page: "operating/recovery.md", from: "Free disk space", actions: "free-space"}
 	networks    = part{page: "operating/sizing.md", from: "IPv6, VPNs and NAT"}

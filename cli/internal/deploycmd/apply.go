@@ -79,7 +79,7 @@ func (c *command) apply() *cobra.Command {
 		Short: "Create or update supervisors from manifests or Compose files",
 		Long: "Create or update supervisors from YAML or JSON manifests (- reads stdin). New children are\n" +
 			"started, changed children are restarted, and children missing from the manifest are stopped\n" +
-			"and deleted with their names and checkpoints. The manifest's order becomes the start order.\n\n" +
+			"and removed. Their checkpoints are retained. The manifest's order becomes the start order.\n\n" +
 			"Independent children are replaced a quarter at a time, or as their update block says. If a\n" +
 			"replacement fails, it reverts to its previous spec and the rollout stops. Interrupting the\n" +
 			"command does not stop the rollout; sup cancel does.\n\n" +
