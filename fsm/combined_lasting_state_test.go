@@ -242,3 +242,18 @@ func TestInvariantFindsLostStateOfFormat11(t *testing.T) {
 		}
 	}
 }
+
+var _ = addFeature(combinedFeature{invariant: noStateIsEvictable})
+
+// noStateIsEvictable checks that the eviction of orphans cannot delete a checkpoint, also just after an upgrade.
+func noStateIsEvictable(g *scenario, _ Entry) func(Applied) {
+	return func(Applied) {
+		for t := range g.s.trees.All() {
+			for d := range t.detached.All() {
+				if d.Orphan && d.Kept.isState() && g.s.has(feature.LastingState) {
+					g.Fatalf("the checkpoint of %s can be evicted", d.Key)
+				}
+			}
+		}
+	}
+}

@@ -96,6 +96,11 @@ func (tx *txn) migrateLastingState() {
 	for t := range tx.trees.All() {
 		tx.editTree(t.Name)
 		tx.retainCheckpoints(t, isLeftOver)
+		for _, d := range t.detached.takeIf(func(d *detachedCheckpoint) bool { return d.Orphan && !isLeftOver(d) }) {
+			awaited := *d
+			awaited.Orphan = false
+			t.detached.put(&awaited)
+		}
 		if tx.Supervisor(t.Name).Status == sup.StatusStopped {
 			tx.exemptKeys(t)
 		}
