@@ -87,7 +87,7 @@ func (tx *txn) exceeded(sv *supervisor) {
 // stopAll begins the stop op: nothing is started any more, requests that wait for a start or a restart fail, and children
 // stop in strictly reverse start order, or all at once (S13).
 func (tx *txn) stopAll(sv *supervisor, reason string, op *Op) {
-	tx.returnParked(sv) // so that the next start has them
+	tx.returnParked(sv, true) // so that the next start has them
 
 	if sv.record.rolling() { // first, so that the parent's spec of this subtree is current
 		stopping := *sv.record

@@ -220,7 +220,7 @@ func (tx *txn) stopReplaced(sv *supervisor) {
 // finishApply ends an apply and answers its requests.
 func (tx *txn) finishApply(sv *supervisor) {
 	if sv.record.Op.Early {
-		tx.returnParked(sv)
+		tx.returnParked(sv, false)
 	}
 	rec := tx.edit(sv)
 	op := rec.Op

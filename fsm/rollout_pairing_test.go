@@ -292,3 +292,19 @@ func TestUpdateWaitsForThePortsThatWorked(t *testing.T) {
 	p.run("finish | ended app/web error | leader")
 	p.want("awaited ports after a crash", p.s.AwaitedPorts(p.s.Child(web)), "[]")
 }
+
+func TestStopDuringAnApplyDoesNotStartARemovedSubtree(t *testing.T) {
+	const batch = `{"id": "batch", "supervisor": {"children": [{"id": "job", "command": "/job"}]}},`
+	const web, added = `{"id": "web", "command": "/$V"}`, `, {"id": "new", "command": "/new", "after": ["web"]}`
+	p := newPlayer(t, format.Version)
+	p.run("nodes n1")
+	p.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, batch+web, "v1")}})
+	p.run("finish | advance 1m")
+	p.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, web+added, "v2")}})
+	p.workUntilStarting(key(appName, "web"))
+	p.want("children", p.statuses(), "batch:stopped web:restarting")
+	p.run("stop app")
+	p.want("children", p.statuses(), "batch:exited web:stopping")
+	p.run("finish | resume app | finish")
+	p.want("children", p.statuses(), "batch web")
+}

@@ -107,7 +107,7 @@ func (sv *supervisor) unpairedToUndo() (undo []*Child) {
 
 // returnParked brings back the parked children at the end of a failed or interrupted apply. A child is removed instead
 // if it would run beside one that may have taken over its work.
-func (tx *txn) returnParked(sv *supervisor) {
+func (tx *txn) returnParked(sv *supervisor, stopping bool) {
 	if !sv.inRollingUpdate() {
 		return
 	}
@@ -129,6 +129,8 @@ func (tx *txn) returnParked(sv *supervisor) {
 		tx.assignNames(sv.record.Name, *c.ownSpec())
 		if starts {
 			c.waiveFirstStart() // a failed first start would remove it for good
+		}
+		if starts && !(stopping && c.IsSupervisor()) { // the stop can withdraw only the start of a worker
 			tx.queueRestart(sv, c)
 		}
 	}
