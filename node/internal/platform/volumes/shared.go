@@ -7,8 +7,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// sharedWithOthers returns the volumes of a command that are also declared for a container or for another user. Their
-// owner must not change, whether or not those children run.
+// sharedWithOthers returns the volumes of a command that are also declared for a container or for another user. The
+// command must not take over the files of those children, whether or not they run.
 func sharedWithOthers(s *fsm.State, k sup.Key) (names []sup.ChildID) {
 	c := s.Child(k)
 	if c == nil || len(c.Spec.Images()) > 0 {

@@ -4,6 +4,7 @@ package account
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -112,10 +113,7 @@ func changeOwners(dir string, owner func(*syscall.Stat_t) (uid, gid int)) error 
 		}
 		return nil
 	}
-	err = fs.WalkDir(root.FS(), ".", func(name string, e fs.DirEntry, err error) error {
-		if err != nil || name == "." {
-			return err
-		}
+	visit := func(name string, e fs.DirEntry) error {
 		info, err := e.Info()
 		if err != nil {
 			return err
@@ -125,6 +123,15 @@ func changeOwners(dir string, owner func(*syscall.Stat_t) (uid, gid int)) error 
 			return nil // it may be a link to a file of the host
 		}
 		return change(name, file)
+	}
+	err = fs.WalkDir(root.FS(), ".", func(name string, e fs.DirEntry, err error) error {
+		if err == nil && name != "." {
+			err = visit(name, e)
+		}
+		if errors.Is(err, fs.ErrNotExist) { // another user of the directory has deleted it
+			return nil
+		}
+		return err
 	})
 	if err != nil {
 		return err
