@@ -106,6 +106,7 @@ func (h *Handle) isNewManifest(ctx context.Context, o Options) bool {
 }
 
 // withEarlierDefaults prepares o as releases before format 12 did. The revisions that they recorded keep those defaults.
+// A revision does not name its release, so one that wrote all of them out matches too.
 func withEarlierDefaults(o Options) Spec {
 	o = o.WithNetworks(func(Key, *ChildSpec) Network { return NetworkHost })
 	o.Intensity = cmp.Or(o.Intensity, new(DefaultIntensity))
