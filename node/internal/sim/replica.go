@@ -66,9 +66,11 @@ func (rep *replica) load(b backup) {
 	rep.state, rep.epoch, rep.pos = s, b.epoch, b.pos
 }
 
-// reads checks that no reachable server receives a format that it cannot read (E1).
+// reads checks that no reachable server receives a format that it cannot read (E1). Raft sends nothing
+// to one that was removed while it was down, although the model feeds its replica until it learns of that.
 func (rep *replica) reads(version int) {
-	if h := rep.p.h; version > h.reads && !h.gone {
+	h := rep.p.h
+	if version > h.reads && !h.gone && lists(rep.w.raft.conf, h.disk.id) {
 		rep.w.fail("E1", "%s supports version %d but received version %d", h.name, h.reads, version)
 	}
 }

@@ -34,6 +34,11 @@ func votes(conf []raft.Server, id raft.ServerID) bool {
 	return slices.ContainsFunc(conf, func(s raft.Server) bool { return s.ID == id && s.Suffrage == raft.Voter })
 }
 
+// lists reports whether a configuration has a server, with or without a vote.
+func lists(conf []raft.Server, id raft.ServerID) bool {
+	return slices.ContainsFunc(conf, func(s raft.Server) bool { return s.ID == id })
+}
+
 // quorumOf reports whether a majority of a configuration's voters satisfy a predicate.
 func quorumOf(conf []raft.Server, so func(raft.ServerID) bool) bool {
 	n, all := 0, 0
@@ -114,7 +119,7 @@ func (r *raftLog) commits(p *process) bool {
 // neither grants nor requests votes.
 func (r *raftLog) follows(h *host) bool {
 	c := r.lastLeader
-	return c != nil && !c.deposed && r.good == r.w.now && slices.ContainsFunc(r.conf, func(s raft.Server) bool { return s.ID == h.disk.id }) && r.w.net.joined(c.p.h, h)
+	return c != nil && !c.deposed && r.good == r.w.now && lists(r.conf, h.disk.id) && r.w.net.joined(c.p.h, h)
 }
 
 // wins reports whether a majority of the servers that a process knows would elect it.
@@ -182,7 +187,7 @@ func (r *raftLog) reconcileServers() {
 		return
 	}
 	for _, h := range r.w.hosts {
-		in := slices.ContainsFunc(r.conf, func(s raft.Server) bool { return s.ID == h.disk.id })
+		in := lists(r.conf, h.disk.id)
 		if in != h.disk.runs && (in || h.disk.epoch == r.epoch) && h.up() && r.w.net.joined(l.p.h, h) {
 			h.serve(in)
 		}
@@ -224,7 +229,7 @@ func (r *raftLog) reconfigure(l *leadership, conf []raft.Server) {
 
 // admit adds a host's current disk as a nonvoter (B3, B4).
 func (r *raftLog) admit(l *leadership, h *host) bool {
-	if slices.ContainsFunc(r.conf, func(s raft.Server) bool { return s.ID == h.disk.id }) || !h.up() || !r.w.net.joined(l.p.h, h) {
+	if lists(r.conf, h.disk.id) || !h.up() || !r.w.net.joined(l.p.h, h) {
 		return false
 	}
 	if l.upgrade != 0 { // an upgrade excludes changes of the servers, as in membership.Manager.Exclusive
