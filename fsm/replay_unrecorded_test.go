@@ -3,6 +3,8 @@
 package fsm
 
 import (
+	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -19,6 +21,7 @@ var gateChecks = map[string]func(tb){
 	"completeDelivery:RetainedResults": checkNewestReplyIsKept,
 	"expireRequests:RetainedResults":   checkOldestKeyIsEvicted,
 	"forgetNode:Volumes":               checkLostServerIsUnknown,
+	"leftOverOrphans:LastingState":     checkUpgradeRetainsAnAwaitedKey,
 	"register:RecordedServers":         checkServerCannotBeReplaced,
 }
 
@@ -86,5 +89,21 @@ func checkServerCannotBeReplaced(t tb) {
 	p.run("servers n1 | register n1 voter=y id=other")
 	if problem := p.last.Results[0].Problem; problem == nil || strings.Contains(problem.Detail, "supnode servers") {
 		t.Fatalf("version 1 answers a server with a new disk: %v", problem)
+	}
+}
+
+// checkUpgradeRetainsAnAwaitedKey replays the log of a regression, but lets its upgrade end at version 11.
+func checkUpgradeRetainsAnAwaitedKey(t tb) {
+	s := serverOptions.New()
+	for _, b := range readLogs(t, filepath.Join(regressionDir, "upgrade_while_an_orphaned_key_returns"+regressionSuffix))[0] {
+		e := mustDecode(t, b)
+		if slices.ContainsFunc(e.Commands, func(c Command) bool { return c.Upgrade != nil }) {
+			break
+		}
+		s.Apply(s.index+1, e)
+	}
+	s.Apply(s.index+1, Entry{Commands: []Command{{Upgrade: &Upgrade{Version: 11}}}})
+	if s.version != 11 || s.trees.Get(appName).detached.Get(key("app/b/keys", "bob")) != nil {
+		t.Fatal("version 11 has left the key to the start that awaits it")
 	}
 }
