@@ -8,7 +8,7 @@
 #
 # Commands run inside the container, so add them in an image based on this one.
 # /var/lib/supnode holds the node's identity and data, and /var/lib/supnode-volumes its named volumes.
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

@@ -19,7 +19,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true # the packages get the latest fixes of the standard library
           cache: false # a release depends on no earlier run
       - run: packaging/build "$GITHUB_REF_NAME" amd64 arm64 darwin_amd64 darwin_arm64

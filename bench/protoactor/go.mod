@@ -1,10 +1,10 @@
 module github.com/supnode/supnode/bench/protoactor
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/asynkron/protoactor-go v0.0.0-20240822202345-3c0e61ca19c9
-	google.golang.org/protobuf v1.33.0
+	google.golang.org/protobuf v1.36.12
 )
 
 require (

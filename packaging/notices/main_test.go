@@ -25,7 +25,7 @@ func goLicense(t *testing.T) string {
 // noticesOf returns the notices of a program that links the package used of the module example.test/lib.
 func noticesOf(t *testing.T, moreFiles map[string]string) (string, error) {
 	files := map[string]string{
-		"go.mod":             "module example.test/app\ngo 1.26\nrequire example.test/lib v1.2.3\nreplace example.test/lib => ./lib\n",
+		"go.mod":             "module example.test/app\ngo 1.27\nrequire example.test/lib v1.2.3\nreplace example.test/lib => ./lib\n",
 		"main.go":            "package main\nimport (\"embed\"; _ \"example.test/lib/used\")\n//go:embed ui\nvar ui embed.FS\nfunc main() {}\n",
 		"ui/index.html":      "",
 		"lib/go.mod":         "module example.test/lib\n",
