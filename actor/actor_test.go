@@ -13,7 +13,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/supnode/supnode/actor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestCallsAndCasts(t *testing.T) {
@@ -137,7 +136,7 @@ func TestRule_S14a_InitOutcomes(t *testing.T) {
 		{"late", "init did not return within 1s", "ended w 1 error in init"},
 	} {
 		t.Run(c.fail, func(t *testing.T) {
-			virtualtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				r := newRig(t)
 				sp := r.spec("w", 1, settings{Fail: c.fail})
 				sp.InitTimeout = time.Second
@@ -223,7 +222,7 @@ func TestRule_S40_RefFindsNextIncarnation(t *testing.T) {
 }
 
 func TestRule_S40_CallTimesOutWhenNothingRuns(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		start := time.Now()
 		_, err := add.Call(context.Background(), r.s.Ref("s", "none"), 1)
@@ -281,7 +280,7 @@ func TestRule_S14_HangingHandlerIsReported(t *testing.T) {
 }
 
 func TestRule_S14_HangingTerminateIsReportedAfterSelfStop(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		until := make(chan struct{})
 		b := actor.New("stuck", func(*actor.Context, struct{}) (int, error) { return 0, nil })
 		actor.OnCall(b, do, func(c *actor.Context, _ int, d doing) (int, error) { return d.fn(c, nil) })
@@ -317,7 +316,7 @@ func TestRule_S14_HangingTerminateIsReportedAfterSelfStop(t *testing.T) {
 }
 
 func TestEarlierStopDeadlineWins(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		ref := r.spawn("w", 1)
 		go r.run(ref, func(c *actor.Context, s *state) (int, error) { time.Sleep(time.Hour); return 0, nil })

@@ -13,7 +13,6 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/internal/actors/alarm"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // alarmRig stores the last write of alarms. The digits of the worker's state show which have fired.
@@ -100,7 +99,7 @@ func (r *alarmRig) wantFiredAfter(d time.Duration, digits int) {
 func in(d time.Duration) time.Time { return time.Now().Add(d) }
 
 func TestAlarmsAreReplacedCanceledAndInherited(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newAlarmRig(t)
 		r.spawn("w", 1)
 		wantErr(t, r.do(func(c *actor.Context) error {
@@ -125,7 +124,7 @@ func TestAlarmsAreReplacedCanceledAndInherited(t *testing.T) {
 }
 
 func TestFailingAlarmBacksOffWhileActorAnswers(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r, began := newAlarmRig(t), time.Now()
 		var tries []time.Duration
 		r.spawnHandler(1, func(*actor.Context) error { tries = append(tries, time.Since(began)); return errors.New("down\nstack") })
@@ -144,7 +143,7 @@ func TestAlarmThatDamagesStateCrashesWithBackoff(t *testing.T) {
 		"stopped":                func(c *actor.Context) error { c.Stop(errors.New("stopped")); return nil },
 		"cannot checkpoint":      func(c *actor.Context) error { return c.Checkpoint(hidden{1}) },
 	} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r := newAlarmRig(t, withStore)
 			r.spawnHandler(2, handle)
 			want(t, detail+": exit", strings.Contains(r.exit("w", 1).Detail, detail), true)
@@ -159,7 +158,7 @@ func TestAlarmThatDamagesStateCrashesWithBackoff(t *testing.T) {
 
 // Recording the attempt could bring back an alarm that was canceled together with its effect.
 func TestAttemptIsNotRecordedOverUncertainCommit(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newAlarmRig(t)
 		r.spawnHandler(1, func(c *actor.Context) error {
 			r.fail(actor.ErrOutcomeUnknown)
@@ -172,7 +171,7 @@ func TestAttemptIsNotRecordedOverUncertainCommit(t *testing.T) {
 }
 
 func TestRecordsOfAttemptsGiveWayToState(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newAlarmRig(t)
 		r.spawnHandler(300, func(*actor.Context) error { return errors.New(strings.Repeat("x", 1000)) })
 		want(t, "attempts without errors", strings.Count(r.stored(), "1 "), 300)
@@ -184,7 +183,7 @@ func TestRecordsOfAttemptsGiveWayToState(t *testing.T) {
 }
 
 func TestAlarmWaitsForProgramThatHandlesIt(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newAlarmRig(t)
 		r.registry.Register(actor.New("older", func(*actor.Context, struct{}) (int, error) { return 0, nil }))
 		r.spawn("w", 1)
@@ -206,7 +205,7 @@ func TestAlarmWaitsForProgramThatHandlesIt(t *testing.T) {
 }
 
 func TestBusyActorGetsItsAlarm(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newAlarmRig(t)
 		w := r.spawn("w", 1)
 		wantErr(t, r.do(func(c *actor.Context) error { return c.SetAlarm("a", in(time.Second), note.With(1)) }), nil)
@@ -245,7 +244,7 @@ func (c *centsDue) MigrateState(_ int, old json.RawMessage) error {
 
 // evolve returns what a program whose message has type New makes of an alarm with the value old.
 func evolve[New, Old any](t *testing.T, old Old) (got string) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newAlarmRig(t)
 		before, after := actor.DefineCast[Old]("test.evolving"), actor.DefineCast[New]("test.evolving")
 		v1 := actor.New("v1", func(c *actor.Context, _ struct{}) (int, error) {
@@ -283,7 +282,7 @@ func TestAlarmMessageEvolvesLikeState(t *testing.T) {
 }
 
 func TestInvalidAlarmChangesNothing(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for text, change := range map[string]actor.AlarmChange{
 			"name is empty":     actor.SetAlarm("", in(0), note.With(1)),
 			"does not handle":   actor.SetAlarm("a", in(0), lost.With(1)),
@@ -306,7 +305,7 @@ func TestInvalidAlarmChangesNothing(t *testing.T) {
 }
 
 func TestTimerIsNotLostByPassivation(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		asked := make(chan time.Time, 100)
 		r := newAlarmRig(t, func(o *actor.Options) {
 			o.Passivate = func(context.Context, actor.Key, actor.Incarnation) error { asked <- time.Now(); return nil }
@@ -327,7 +326,7 @@ func TestTimerIsNotLostByPassivation(t *testing.T) {
 }
 
 func TestDistantAlarmDoesNotDelayPassivation(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		asked := make(chan time.Time, 100)
 		r := newAlarmRig(t, func(o *actor.Options) {
 			o.Passivate = func(context.Context, actor.Key, actor.Incarnation) error { asked <- time.Now(); return nil }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/test/machine"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestBackgroundFailureCrashesTheActor(t *testing.T) {
@@ -103,7 +102,7 @@ func TestCallsFromBackgroundWork(t *testing.T) {
 }
 
 func TestTimers(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		w := r.spawn("w", 1)
 		in := func(f func(c *actor.Context)) {

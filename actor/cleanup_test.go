@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/actor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestCleanupRunsAtEveryEndAndCannotSave(t *testing.T) {
@@ -18,7 +18,7 @@ func TestCleanupRunsAtEveryEndAndCannotSave(t *testing.T) {
 		"panic":      func(r *rig, w actor.Ref) { _ = r.within(w, func(*actor.Context) error { panic("a bug") }) },
 		"Goexit":     func(r *rig, w actor.Ref) { _ = r.within(w, func(*actor.Context) error { goexit(); return nil }) },
 	} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t, withStore)
 			w := r.spawn("w", 1)
 			var order []string
@@ -55,7 +55,7 @@ func TestCleanupRunsAfterAFailedInit(t *testing.T) {
 }
 
 func TestCleanupInterruptsTheGoroutineOfAKilledActor(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r, connection := newRig(t), make(chan struct{})
 		wantErr(t, r.within(r.spawn("w", 1), func(c *actor.Context) error {
 			c.Cleanup(func() { close(connection) })

@@ -14,7 +14,6 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/test/machine"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // cast queues f as a message.
@@ -35,7 +34,7 @@ func withStore(o *actor.Options) {
 // A graceful stop first handles the accepted messages (S62).
 func TestStopDrainsMailboxAndLeavesTimeForTerminate(t *testing.T) {
 	for timeout, handled := range map[time.Duration]int{time.Minute: 100, -1: 100, 4 * time.Second: 42} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t)
 			w, sink := r.spawn("w", 1), r.spawn("sink", 1)
 			for range 100 {
@@ -57,7 +56,7 @@ func TestStopDrainsMailboxAndLeavesTimeForTerminate(t *testing.T) {
 }
 
 func TestHandlerThatWatchesStoppingLetsTheDrainContinue(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, withStore)
 		w, followedUp := r.spawn("w", 1), false
 		r.cast(w, func(c *actor.Context) error {
@@ -85,7 +84,7 @@ func TestHandlerThatWatchesStoppingLetsTheDrainContinue(t *testing.T) {
 func TestWorkInProgressGetsTheShutdownTimeout(t *testing.T) {
 	for _, deferred := range []bool{false, true} {
 		for takes, result := range map[time.Duration]error{14 * time.Second: nil, time.Hour: context.Canceled} {
-			virtualtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				r := newRig(t)
 				w := r.spawn("w", 1)
 				work := func(ctx context.Context) error {
@@ -114,7 +113,7 @@ func TestWorkInProgressGetsTheShutdownTimeout(t *testing.T) {
 }
 
 func TestHandlerSeesCallerDeadline(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		w := r.spawn("w", 1)
 		left := doing{func(c *actor.Context, _ *state) (int, error) {
@@ -137,7 +136,7 @@ func TestHandlerSeesCallerDeadline(t *testing.T) {
 }
 
 func TestDrainWaitsForDeferredReplies(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		w := r.spawn("w", 1)
 		r.cast(w, func(*actor.Context) error {
@@ -172,7 +171,7 @@ func TestKilledActorCannotCheckpoint(t *testing.T) {
 
 func TestStopWaitsForCastsInTransit(t *testing.T) {
 	for released, duration := range map[bool]time.Duration{true: 0, false: time.Second} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t)
 			r.spawn("w", 1)
 			room, revoked := r.s.Room(key("w"), func() {}), false
@@ -221,7 +220,7 @@ func TestPauseDoesNotUseUpTheWaitForCastsInTransit(t *testing.T) {
 
 func TestNoDeadlockAfterAnyCallerTimedOut(t *testing.T) {
 	for _, path := range [][]string{{"b"}, {"b", "c"}} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t)
 			a, result := r.spawn("a", 1), make(chan error)
 			step := doing{func(c *actor.Context, _ *state) (int, error) {
@@ -247,7 +246,7 @@ func TestNoDeadlockAfterAnyCallerTimedOut(t *testing.T) {
 }
 
 func TestPassivationWaitsUntilIdle(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var requests atomic.Int32
 		var log strings.Builder
 		r := newRig(t, func(o *actor.Options) {
@@ -274,7 +273,7 @@ func TestPassivationWaitsUntilIdle(t *testing.T) {
 }
 
 func TestPassivationWaitsForFirstMessage(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var requests atomic.Int32
 		r := newRig(t, func(o *actor.Options) {
 			o.Passivate = func(context.Context, actor.Key, actor.Incarnation) error { requests.Add(1); return nil }

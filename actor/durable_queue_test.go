@@ -13,7 +13,6 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/internal/actors/alarm"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func withQueues(o *actor.Options) {
@@ -60,7 +59,7 @@ func TestWhatRemovesQueuedMessage(t *testing.T) {
 		"ignore a failure":    {func(c *actor.Context) error { c.Checkpoint(hidden{1}); return nil }, "failed, crashing=true"},
 		"retry after failure": {func(c *actor.Context) error { c.Accept(); c.Checkpoint(hidden{1}); c.Checkpoint(7); return nil }, "failed, crashing=true"},
 	} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r := newAlarmRig(t, withQueues)
 			r.spawnHandler(0, c.handle)
 			r.offer("1", 0)
@@ -80,7 +79,7 @@ func TestWhichFailuresRollBack(t *testing.T) {
 		"both":               {func(c *actor.Context) error { c.Accept(); return c.Checkpoint(hidden{1}) }, true},
 		"panic":              {func(c *actor.Context) error { c.Accept(); panic(no) }, false},
 	} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r := newAlarmRig(t, withQueues)
 			r.spawnHandler(0, c.handle)
 			r.offer("1", 0)
@@ -91,7 +90,7 @@ func TestWhichFailuresRollBack(t *testing.T) {
 }
 
 func TestRepeatedOffersRunHandlerOnce(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newAlarmRig(t, withQueues)
 		var ids []string
 		r.spawnHandler(0, func(c *actor.Context) error {
@@ -114,7 +113,7 @@ func TestRepeatedOffersRunHandlerOnce(t *testing.T) {
 }
 
 func TestRecipientWritesNothingAfterUncertainAccept(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newAlarmRig(t, withQueues)
 		r.spawnHandler(0, func(c *actor.Context) error {
 			c.Accept()
@@ -131,7 +130,7 @@ func TestRecipientWritesNothingAfterUncertainAccept(t *testing.T) {
 
 func TestMessageOfInitIsQueuedOnlyAfterStart(t *testing.T) {
 	for failure, sends := range map[error]int{nil: 1, errors.New("no"): 0} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r := newAlarmRig(t, withQueues)
 			r.registry.Register(actor.New("sender", func(c *actor.Context, _ struct{}) (int, error) {
 				return 0, errors.Join(c.CheckpointWith(0, actor.Send(actor.RefTo("s", "payee"), note.With(1))), failure)
@@ -145,7 +144,7 @@ func TestMessageOfInitIsQueuedOnlyAfterStart(t *testing.T) {
 
 // The payee has handled a message whose acknowledgment was lost before the upgrade.
 func TestUpgradeQueuesStoredMessagesInOrder(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var upgraded atomic.Bool
 		r := newAlarmRig(t, func(o *actor.Options) {
 			o.Queues = func(context.Context) (bool, error) { return upgraded.Load(), nil }
@@ -177,7 +176,7 @@ func TestUpgradeQueuesStoredMessagesInOrder(t *testing.T) {
 
 func TestInvalidRecipientIsRefused(t *testing.T) {
 	for _, to := range []actor.Ref{{}, actor.RefTo("s", "a b"), actor.RefTo("s\xff", "a"), actor.RefTo("s//t", "a"), actor.RefTo("s", "a").PinnedTo(1)} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r := newAlarmRig(t, withQueues)
 			r.spawn("w", 1)
 			want(t, "refused", r.send(to, 1) != nil, true)
@@ -192,7 +191,7 @@ func TestCallersNeverReadUnsavedState(t *testing.T) {
 		"ignored":  func(c *actor.Context) error { c.Checkpoint(hidden{1}); return nil },
 		"deferred": func(c *actor.Context) error { c.Checkpoint(hidden{1}); actor.Later[int](c)(1, nil); return nil },
 	} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r := newAlarmRig(t, withStore)
 			r.spawn("w", 1)
 			want(t, name+": the call fails", r.do(handle) != nil, true)
@@ -205,7 +204,7 @@ func TestCallersNeverReadUnsavedState(t *testing.T) {
 
 func TestInitThatIgnoresFailedCheckpointServesNobody(t *testing.T) {
 	for name, state := range map[string]any{"not committed": 2, "outgrows the restored state": strings.Repeat("x", actor.MaxCheckpoint)} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t, func(o *actor.Options) {
 				o.Keep = func(context.Context, actor.Key, actor.Incarnation, uint64, []byte) error {
 					return errors.New("no leader")
@@ -225,7 +224,7 @@ func TestInitThatIgnoresFailedCheckpointServesNobody(t *testing.T) {
 }
 
 func TestFirstInitMayIgnoreUnencodableState(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newAlarmRig(t, withStore)
 		b := actor.New("careless", func(c *actor.Context, _ struct{}) (int, error) {
 			want(t, "the checkpoint fails", c.Checkpoint(hidden{1}) != nil, true)

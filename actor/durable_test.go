@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/actor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // spawnPayee starts an actor that appends each note to got, once. before may fail an attempt first.
@@ -38,7 +38,7 @@ func (r *alarmRig) send(to actor.Ref, n int) error {
 func succeed(*actor.Context) error { return nil }
 
 func TestDurableMessagesAreRetriedInOrderPerRecipient(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newAlarmRig(t)
 		r.spawn("w", 1)
 		var toSlow, toFast []int
@@ -66,7 +66,7 @@ func TestDurableMessagesAreRetriedInOrderPerRecipient(t *testing.T) {
 }
 
 func TestInboxIgnoresMessagesThatArriveAgain(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newAlarmRig(t)
 		r.spawn("w", 1)
 		var got []int
@@ -88,7 +88,7 @@ func TestInboxIgnoresMessagesThatArriveAgain(t *testing.T) {
 
 // The cluster may hold the new state and its message, so no later write may separate them.
 func TestSenderWritesNothingAfterFailedCommit(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newAlarmRig(t, withStore)
 		r.spawn("w", 1)
 		var got []int
@@ -106,7 +106,7 @@ func TestSenderWritesNothingAfterFailedCommit(t *testing.T) {
 }
 
 func TestSenderThatMayEndCannotSend(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newAlarmRig(t, withStore)
 		transient := r.spec("w", 1)
 		transient.MayEnd = true
@@ -118,7 +118,7 @@ func TestSenderThatMayEndCannotSend(t *testing.T) {
 }
 
 func TestFullOutboxIsNoCountedCrash(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newAlarmRig(t)
 		r.spawn("w", 1)
 		sent := 0
@@ -133,7 +133,7 @@ func TestFullOutboxIsNoCountedCrash(t *testing.T) {
 }
 
 func TestNothingIsHandledOrSavedAfterDelete(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newAlarmRig(t, withStore)
 		w := r.spawn("w", 1)
 		r.cast(w, func(c *actor.Context) error {
@@ -168,7 +168,7 @@ func TestHandlerChangesItsOwnAlarm(t *testing.T) {
 		},
 		"delete": func(c *actor.Context, _ int) (bool, error) { return false, c.Delete() },
 	} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r, tries, again := newAlarmRig(t), 0, true
 			r.spawnHandler(1, func(c *actor.Context) (err error) {
 				want(t, name+": expected", again, true)
@@ -185,7 +185,7 @@ func TestHandlerChangesItsOwnAlarm(t *testing.T) {
 }
 
 func TestMessagesOfInitAndTerminateWaitForRunningSender(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newAlarmRig(t)
 		var got []int
 		payee := r.spawnPayee("payee", &got, succeed)
@@ -216,7 +216,7 @@ func TestTerminateSavesNothingAfterCrashOnAcceptedMessage(t *testing.T) {
 		"failed checkpoint": func(c *actor.Context) error { return c.Checkpoint(hidden{1}) },
 		"panic":             func(*actor.Context) error { panic("no") },
 	} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r := newAlarmRig(t, withStore)
 			r.spawn("w", 1)
 			var saved error

@@ -8,12 +8,11 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestCastCrashesOnTheErrUnhandledOfACallee(t *testing.T) {
 	for _, throughMiddle := range []bool{false, true} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t)
 			w, middle, older := r.spawn("w", 1), r.spawn("middle", 1), r.spawn("older", 1)
 			callOlder := doing{func(c *actor.Context, _ *state) (int, error) { return alien.Call(c, older, 1) }}
@@ -28,14 +27,14 @@ func TestCastCrashesOnTheErrUnhandledOfACallee(t *testing.T) {
 }
 
 func TestErrorAfterLaterAnswersTheCall(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r, invalid := newRig(t), errors.New("the URL is invalid")
 		wantErr(t, r.within(r.spawn("w", 1), func(c *actor.Context) error { actor.Later[int](c); return invalid }), invalid)
 	})
 }
 
 func TestDropOldestKeepsUpAndDown(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var up func(actor.Incarnation)
 		var down func(actor.Exit)
 		r := newRig(t, func(o *actor.Options) {

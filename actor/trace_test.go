@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/actor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // pathTracer's trace context is the list of message types that led to a handler.
@@ -32,7 +32,7 @@ func (p pathTracer) Start(c *actor.Context, typ string, carrier map[string]strin
 }
 
 func TestTraceBelongsToOneMessage(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ended := make(chan string, 10)
 		actor.SetTracer(pathTracer{ended})
 		defer actor.SetTracer(nil)

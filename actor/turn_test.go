@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // A call to an idle actor bypasses the mailbox, but must behave like its first message.
@@ -22,7 +21,7 @@ func TestCallToIdleActorKeepsItsPlace(t *testing.T) {
 		{"kill", func(r *rig, to actor.Ref) { r.s.Kill(to.Key(), 1) }, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			virtualtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				r := newRig(t)
 				to := r.spawn("a", 1)
 				synctest.Wait()

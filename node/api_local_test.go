@@ -3,17 +3,17 @@ package node
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/actor"
-	"github.com/supnode/supnode/internal/testenv/virtualtime"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/expect"
 )
 
 func TestLocalNodeListsAlarmsAndCannotBeRemoved(t *testing.T) {
 	t.Parallel()
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ring := actor.DefineCast[int]("local.ring")
 		clock := actor.New("clock", func(c *actor.Context, _ struct{}) (int, error) {
 			return 0, c.SetAlarm("morning", c.Now().Add(time.Hour), ring.With(1))

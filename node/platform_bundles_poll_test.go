@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -19,7 +20,6 @@ import (
 	"github.com/supnode/supnode/node/internal/service"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // leaderlessAgent returns an agent that knows no server, and so never finds a leader.
@@ -48,7 +48,7 @@ func TestPollsPauseAndDoNotSearchForALeader(t *testing.T) {
 		},
 	} {
 		for _, stagger := range []time.Duration{0, time.Second} {
-			virtualtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
 				err := poll(t.Context(), leaderlessAgent(t, stagger))
 				took := time.Since(began)
@@ -62,7 +62,7 @@ func TestPollsPauseAndDoNotSearchForALeader(t *testing.T) {
 
 // A client or a starting child waits for this lookup.
 func TestLookupOfOneBundleSearchesForALeader(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		_, err := leaderlessAgent(t, 0).bundles.FetchPlan(t.Context(), bundles.PlanRequest{Only: sup.DigestPrefix + "1"})
 		if p, ok := errors.AsType[*sup.Problem](err); !ok || p.Code != sup.CodeNoLeader {
 			t.Errorf("got %v, want %s", err, sup.CodeNoLeader)
@@ -76,7 +76,7 @@ func TestEventPollPausesOnlyInALargeClusterAfterCatchingUp(t *testing.T) {
 		stagger, pause time.Duration
 		behind         uint64
 	}{{0, 0, 0}, {time.Second, time.Second, 0}, {time.Second, 0, 1}} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			n, began := leaderlessAgent(t, c.stagger), time.Now()
 			n.newestPolled.Store(c.behind)
 			_, err := n.pollEvents(t.Context(), backend.Query{Kind: backend.QueryEvents, Stale: true})

@@ -8,6 +8,7 @@ import (
 	"runtime/debug"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/actor"
@@ -15,7 +16,6 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // TestRandomFaults runs whole nodes with actors in virtual time: the real Raft library, leases, RPC and
@@ -134,7 +134,7 @@ func runVirtual(t *testing.T, seed uint64, mutant leader.Mutant, tune func(*prof
 		panic(fmt.Sprintf("the virtual clock of schedule %d has stopped", seed))
 	})
 	defer watchdog.Stop()
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newRandomCluster(dir, seed, mutant, tune)
 		l = c.ledger
 		defer c.stop()

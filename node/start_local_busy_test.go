@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/actor"
@@ -15,7 +16,6 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // startFunction runs f as the child app/a of a local node.
@@ -71,7 +71,7 @@ func TestStuckActorDoesNotBlockALocalNodeForever(t *testing.T) {
 		"Close": func(n *Node) { n.Close() },
 		"Leave": func(n *Node) { n.Leave(context.Background()) },
 	} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			exited := make(chan struct{})
 			exit := sync.OnceFunc(func() { close(exited) })
 			n := startFunction(t, func(string) { exit() }, func(context.Context, struct{}) error { <-exited; return nil })
@@ -87,7 +87,7 @@ func TestStuckActorDoesNotBlockALocalNodeForever(t *testing.T) {
 
 func TestCallsOfAFailedNodeGiveTheCause(t *testing.T) {
 	t.Parallel()
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := startFunction(t, nil, func(ctx context.Context, _ struct{}) error { <-ctx.Done(); return nil })
 		const cause = "the disk is on fire"
 		n.life.Fatal(errors.New(cause))
@@ -112,7 +112,7 @@ func TestCallsOfAFailedNodeGiveTheCause(t *testing.T) {
 // The Go guide changes the stored lease like this before a local node grows.
 func TestGuideRaisesTheLeaseOfALocalNode(t *testing.T) {
 	t.Parallel()
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := startFunction(t, nil, func(ctx context.Context, _ struct{}) error { <-ctx.Done(); return nil })
 		if err := n.SetLeaseTTL(t.Context(), 10*time.Second); err != nil {
 			t.Fatal(err)

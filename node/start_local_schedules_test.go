@@ -6,6 +6,7 @@ import (
 	"math"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/actor"
@@ -13,7 +14,6 @@ import (
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/expect"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestLogShowsEveryRunThatDoesNotSucceed(t *testing.T) {
@@ -39,7 +39,7 @@ func TestLogShowsEveryRunThatDoesNotSucceed(t *testing.T) {
 		"undecodable": {"billing", "one", "correct its arguments", "status=failed"},
 	} {
 		logged := captureLog(t)
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			n, err := node.StartLocal(t.Context(), t.TempDir(), billing)
 			expect.NoError(t, err)
 			defer n.Close()
@@ -74,7 +74,7 @@ func TestLogShowsTimesSkippedBehindALongRun(t *testing.T) {
 		"shorter runs also skip times": {supervisor.OverlapSkip, 65 * time.Minute, 0},
 	} {
 		logged := captureLog(t)
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			n, err := node.StartLocal(t.Context(), t.TempDir(), actor.Func("export", func(ctx context.Context, _ struct{}) error {
 				poll.Sleep(ctx, c.runTime)
 				return nil
@@ -94,7 +94,7 @@ func TestLogShowsTimesSkippedBehindALongRun(t *testing.T) {
 
 func TestCreatingAScheduleLogsNoMissedRun(t *testing.T) {
 	logged := captureLog(t)
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		slow := actor.New("slow", func(*actor.Context, struct{}) (*int, error) {
 			time.Sleep(3 * time.Second) // no run begins until the supervisor has started
 			return new(int), nil
@@ -123,7 +123,7 @@ func TestLocalNodeFollowsALongDeadlineOfLeave(t *testing.T) {
 }
 
 func checkLeaveWithin(t *testing.T, timeout time.Duration) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var aborted error
 		n, err := node.StartLocal(t.Context(), t.TempDir(), actor.Func("export", func(ctx context.Context, _ struct{}) error {
 			<-ctx.Done()

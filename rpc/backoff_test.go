@@ -10,12 +10,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // agentLease is the lineage of an agent whose lease lasts this long.
@@ -114,7 +114,7 @@ func (r *searchRig) search(length time.Duration) (n1, n2 int64) {
 }
 
 func TestA10AgentWithoutALeaseSparesOnlyTheSlowServer(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newSearchRig(t, 0, 0)
 		r.servers["n1"].delay.Store(int64(300 * time.Millisecond))
 		if slow, quick := r.search(time.Minute); slow < 10 || slow > 20 || quick != 240 {
@@ -134,7 +134,7 @@ func TestA10BackoffLeavesOtherDialsAlone(t *testing.T) {
 		"a node with a lease": {lease: time.Second, queue: 300 * time.Millisecond},
 		"a slow network":      {roundTrip: 150 * time.Millisecond},
 	} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r := newSearchRig(t, c.lease, c.roundTrip)
 			r.servers["n1"].delay.Add(int64(c.queue))
 			if got, _ := r.search(10 * time.Second); got != 40 {
@@ -145,7 +145,7 @@ func TestA10BackoffLeavesOtherDialsAlone(t *testing.T) {
 }
 
 func TestA10SilentAddressDoesNotBlockAnotherOfTheSameServer(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newSearchRig(t, 0, 0)
 		var dials sync.WaitGroup
 		dials.Go(func() {
@@ -162,7 +162,7 @@ func TestA10SilentAddressDoesNotBlockAnotherOfTheSameServer(t *testing.T) {
 }
 
 func TestA10AgentKeepsDialingASuspendedServer(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newSearchRig(t, 0, 0)
 		for i := range 5 {
 			if _, err := r.agent.DialSync(context.Background(), silentAddr, "n1"); !errors.Is(err, context.DeadlineExceeded) {
@@ -173,7 +173,7 @@ func TestA10AgentKeepsDialingASuspendedServer(t *testing.T) {
 }
 
 func TestA10PauseOfAnEarlierOutageIsForgotten(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newSearchRig(t, 0, 0)
 		r.servers["n1"].delay.Store(int64(100 * time.Millisecond))
 		r.search(time.Minute)
@@ -185,7 +185,7 @@ func TestA10PauseOfAnEarlierOutageIsForgotten(t *testing.T) {
 }
 
 func TestA10TunnelsAreDialedDuringAPause(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newSearchRig(t, 0, 0)
 		n1 := r.servers["n1"]
 		n1.delay.Store(int64(300 * time.Millisecond))

@@ -8,9 +8,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 const (
@@ -114,7 +113,7 @@ func TestDialSurvivesNameServerFaults(t *testing.T) {
 		"late answer for a moved host": {time.Second, moved, onlyNew, newHost, time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
-			virtualtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				n := &fakeNetwork{answer: []string{oldHost}, accepts: onlyOld}
 				first := n.port(t, nil)
 				if _, _, err := dialServer(first); err != nil {
@@ -135,7 +134,7 @@ func TestDialSurvivesNameServerFaults(t *testing.T) {
 
 // The resolver takes five seconds to give up on the first of two name servers.
 func TestLookupOutlivesTheDialThatBeganIt(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := &fakeNetwork{delay: 5 * time.Second, answer: []string{oldHost}, accepts: map[string]bool{oldHost: true}}
 		p := n.port(t, nil)
 		for range 2 {
@@ -150,7 +149,7 @@ func TestLookupOutlivesTheDialThatBeganIt(t *testing.T) {
 }
 
 func TestUnknownNameFailsWithTheResolversError(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := new(fakeNetwork).port(t, map[string]string{serverName: "not an address"})
 		if _, _, err := dialServer(p); !errors.As(err, new(*net.DNSError)) || len(p.KnownHosts()) > 0 {
 			t.Errorf("error %v, known hosts %v", err, p.KnownHosts())

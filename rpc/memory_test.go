@@ -7,12 +7,12 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/internal/lease"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // memory is a listener in memory.
@@ -65,7 +65,7 @@ func dialIn(hosts map[string]*memory) func(context.Context, string, string) (net
 // TestPortsRunOnVirtualTime: whole nodes are tested in a synctest bubble, which deadlocks when a lock
 // is held across a wait.
 func TestPortsRunOnVirtualTime(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		hosts := map[string]*memory{"n1:1": newMemory("n1:1"), "n2:1": newMemory("n2:1")}
 		port := func(name sup.NodeName) *rpc.Port {
 			p, err := rpc.Open(rpc.Config{Node: name, Listener: hosts[string(name)+":1"], Dial: dialIn(hosts), Insecure: true})

@@ -4,11 +4,11 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/supnode/supnode/internal/api/httpclient"
 	"github.com/supnode/supnode/internal/testenv/selfconn"
 	"github.com/supnode/supnode/internal/testenv/testcluster"
-	"github.com/supnode/supnode/internal/testenv/virtualtime"
 )
 
 // VirtualTime runs f in a bubble of [testing/synctest]. Its clock begins on 1 January 2000, and jumps to the next
@@ -19,11 +19,9 @@ import (
 // The rules of testing/synctest apply. f must not call t.Run or t.Parallel, and its goroutines must end. The clock
 // stands still while a goroutine computes, or waits for a socket, a process or a sync.Mutex. The nodes thus cannot
 // run commands, and a loop that sends messages must sleep between them.
-//
-// Under the race detector, GOMAXPROCS is 1 while f runs. That avoids a crash of Go 1.26.
 func VirtualTime(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(testcluster.ExpireTimers)
 		f(t)
 	})

@@ -4,11 +4,11 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/actor/actortest"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 var (
@@ -50,7 +50,7 @@ func recorder() actor.Behavior {
 
 // Timers, monitors, background goroutines and deferred replies work without a cluster.
 func TestAsynchronousMessages(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a := actortest.Start(t, recorder())
 		if err := actortest.Cast(a, begin, struct{}{}); err != nil {
 			t.Fatal(err)

@@ -9,7 +9,6 @@ import (
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/actor/actortest"
 	"github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 var (
@@ -61,7 +60,7 @@ func manager() actor.Behavior {
 }
 
 func TestBehaviorUsesFakeCluster(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a := actortest.Start(t, manager())
 		if n, err := actortest.Call(a, hire, 3); n != 3 || err != nil {
 			t.Errorf("hired: %d %v", n, err)

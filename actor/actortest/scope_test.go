@@ -8,11 +8,10 @@ import (
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/actor/actortest"
 	"github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestSubscriptionsEndWithIncarnation(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var called, followed int
 		a := actortest.Start(t, actor.New("subscriber", func(c *actor.Context, _ struct{}) (int, error) {
 			c.Cluster().OnLifecycleEvent(func(supervisor.Event) { called++ })

@@ -5,13 +5,12 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestUntilBacksOffUpToALimit(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		want := []int64{0, 5, 10, 20, 40, 80, 160, 250, 250}
 		var pauses []int64
 		last := time.Now()
@@ -40,7 +39,7 @@ func TestUntilReturnsTheFirstError(t *testing.T) {
 }
 
 func TestUntilEndsWithItsContext(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		began := time.Now()
@@ -55,7 +54,7 @@ func TestUntilEndsWithItsContext(t *testing.T) {
 }
 
 func TestSleepReportsWhetherItFinished(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
 		began := time.Now()

@@ -4,14 +4,13 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestLoopsKeepTheirPeriodUntilCanceled(t *testing.T) {
 	for want, loop := range map[string]func(context.Context, time.Duration) func(func() bool){"[3s 6s]": Tick, "[0s 3s 6s]": Every} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second)
 			defer cancel()
 			var got []time.Duration
@@ -28,7 +27,7 @@ func TestLoopsKeepTheirPeriodUntilCanceled(t *testing.T) {
 }
 
 func TestLoopsThatBeginApartShareTheirTicks(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		time.Sleep(130 * time.Millisecond)
 		Next(t.Context(), 500*time.Millisecond)

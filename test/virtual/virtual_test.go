@@ -8,12 +8,10 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestCutLinkHoldsDataAndEndOfStream(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := NewNetwork()
 		a, b := n.Start("a:1"), n.Start("b:1")
 		near, err := a.Dial(t.Context(), "", "b:1")
@@ -40,7 +38,7 @@ func TestCutLinkHoldsDataAndEndOfStream(t *testing.T) {
 }
 
 func TestCrashLosesUnsyncedWrite(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for after, want := range map[time.Duration]uint64{time.Second: 0, 3 * time.Second: 7} {
 			d := NewDisk(func() time.Duration { return 4 * time.Second })
 			go d.SetUint64([]byte("k"), 7)

@@ -5,13 +5,12 @@ import (
 	"fmt"
 	"io"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestBlockedLogDropsAndCountsLines(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r, w := io.Pipe()
 		q := &logQueue{out: w}
 		q.dropped = func(lines int) { fmt.Fprintf(q, "dropped %d", lines) }

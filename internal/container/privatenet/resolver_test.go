@@ -9,12 +9,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/miekg/dns"
 
 	"github.com/supnode/supnode/internal/poll"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func check(t *testing.T, err error) {
@@ -36,7 +36,7 @@ func TestUpstreamServersAreAskedInTurn(t *testing.T) {
 		"1h NOERROR, 0s NXDOMAIN":            "4s NXDOMAIN",
 		"1h NOERROR, 1h NOERROR":             "10s failure",
 	} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), forwardTimeout)
 			defer cancel()
 			began, result := time.Now(), "failure"

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -21,7 +22,6 @@ import (
 
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // TestMain is also the second process: with holdDir set it opens that directory, says so, and waits for its input to end.
@@ -174,7 +174,7 @@ func TestStartWaitsForPreviousProcess(t *testing.T) {
 	}
 	i.Close()
 	again := hold(t, dir)
-	virtualtime.Test(t, func(t *testing.T) { // virtual time leaves out the search of /proc, which depends on the machine
+	synctest.Test(t, func(t *testing.T) { // virtual time leaves out the search of /proc, which depends on the machine
 		began := time.Now()
 		_, err := Open(context.Background(), Options{Dir: dir, Name: "n1", Wait: time.Second})
 		expect.Error(t, err, "(waited 1s)", "process "+strconv.Itoa(again.cmd.Process.Pid))

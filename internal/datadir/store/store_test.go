@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -18,7 +19,6 @@ import (
 	"github.com/supnode/supnode/internal/datadir/store"
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
-	"github.com/supnode/supnode/test/virtualtime"
 	"go.uber.org/goleak"
 )
 
@@ -291,7 +291,7 @@ func TestSnapshotThatCannotBeWrittenIsFatal(t *testing.T) {
 }
 
 func TestSnapshotsOfOneMillisecondHaveDifferentNames(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := open(t, t.TempDir(), new(fatalRecorder))
 		defer s.Close()
 		_, trans := raft.NewInmemTransport("n1")

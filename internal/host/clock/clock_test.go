@@ -2,11 +2,10 @@ package clock
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
-
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -104,7 +103,7 @@ func TestFakeClockFiresWhenAdvanced(t *testing.T) {
 }
 
 func TestTimedClockFollowsSynctest(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := NewTimed()
 		start := c.Now()
 		rang, stop := c.After(start + int64(time.Hour))

@@ -4,15 +4,15 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/internal/poll"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // The clock has no ticker, so each sleep looks like a step in a debugger.
 func TestManyPausesAddUpToLittle(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := &Clock{start: time.Now()}
 		c.last.Store(&reading{})
 		for steps := range time.Duration(1000) {
@@ -25,7 +25,7 @@ func TestManyPausesAddUpToLittle(t *testing.T) {
 }
 
 func TestTimeoutWaitsWhileTheClockIsHeld(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var held atomic.Bool
 		c := Start(held.Load)
 		defer c.Close()

@@ -8,9 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // link is a client and a server in fake time, joined by a link with a deep queue. The server's
@@ -83,7 +82,7 @@ func send(s stream, size int) {
 }
 
 func TestSlowLinkLosesNoData(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const size = 1 << 20
 		client, server := newLink(t, 8000).open(t)
 		go send(server, size)
@@ -94,7 +93,7 @@ func TestSlowLinkLosesNoData(t *testing.T) {
 }
 
 func TestSilentPeerIsDetected(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := newLink(t, 1<<20)
 		client, _ := l.open(t)
 		time.Sleep(time.Minute + time.Second)
@@ -107,7 +106,7 @@ func TestSilentPeerIsDetected(t *testing.T) {
 }
 
 func TestFlushWaitsForQueuedData(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const size = 200 << 10
 		l := newLink(t, 8000)
 		client, server := l.open(t)
@@ -120,7 +119,7 @@ func TestFlushWaitsForQueuedData(t *testing.T) {
 }
 
 func TestSlowReaderGetsCompleteDataAfterCarrierCloses(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const size = 200 << 10
 		l := newLink(t, 1<<20)
 		client, server := l.open(t)
@@ -135,7 +134,7 @@ func TestSlowReaderGetsCompleteDataAfterCarrierCloses(t *testing.T) {
 }
 
 func TestCarrierClosesOnlyWhenIdle(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		client, server := newLink(t, 1<<20).open(t)
 		client.CloseWrite()
 		send(server, 100)
@@ -152,7 +151,7 @@ func TestCarrierClosesOnlyWhenIdle(t *testing.T) {
 }
 
 func TestStalledConnectionsAreBounded(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var failed atomic.Int64
 		for range maxStalled + 10 {
 			conn, _ := net.Pipe()
@@ -193,7 +192,7 @@ func TestRace(t *testing.T) {
 		"refused":     {[]time.Duration{-1, 0}, 1, 0},
 		"slow, alone": {[]time.Duration{3 * time.Second, -1, never}, 0, 3 * time.Second},
 	} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
 			winner, upstream := Race(t.Context(), len(c.takes), time.Second, func(ctx context.Context, i int, _ func()) Upstream {
 				select {

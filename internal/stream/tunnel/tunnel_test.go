@@ -7,11 +7,10 @@ import (
 	"net"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
-
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -99,7 +98,7 @@ func TestFailureIsNotEOF(t *testing.T) {
 
 // A peer that disappears silently times out; an idle peer does not.
 func TestSilentPeerTimesOut(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		client, near := net.Pipe()
 		far, server := net.Pipe()
 		a, b := net.Pipe()
@@ -130,7 +129,7 @@ func TestSilentPeerTimesOut(t *testing.T) {
 
 // A half-close is acknowledged, however long the other direction stays open.
 func TestResponseEndsBeforeRequest(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		client, near := net.Pipe()
 		far, server := net.Pipe()
 		a, b := net.Pipe()

@@ -3,9 +3,8 @@ package bubble
 import (
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // Go does not document the property that Inside relies on.
@@ -13,7 +12,7 @@ func TestInside(t *testing.T) {
 	if Inside() {
 		t.Error("Inside is true in real time")
 	}
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		if !Inside() {
 			t.Error("Inside is false in virtual time")
 		}
@@ -21,7 +20,7 @@ func TestInside(t *testing.T) {
 }
 
 func TestTimeAdvancesWhileMutexIsAwaited(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var m Mutex
 		var holders sync.WaitGroup
 		began := time.Now()

@@ -19,7 +19,6 @@ import (
 	"github.com/supnode/supnode/internal/lease"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/machine"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestMain(m *testing.M) {
@@ -179,7 +178,7 @@ type writer func()
 func (w writer) Write(b []byte) (int, error) { w(); return len(b), nil }
 
 func TestDriverResumedAfterSleepFencesFirst(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := clock.NewFake(100 * sec)
 		b := newBench(c)
 		b.run()

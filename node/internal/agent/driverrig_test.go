@@ -14,7 +14,6 @@ import (
 	"github.com/supnode/supnode/internal/host/clock"
 	"github.com/supnode/supnode/internal/lease"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // testLeader answers every agent as a leader with an ideal log would.
@@ -271,5 +270,5 @@ func (b *bench) end(t *testing.T) {
 
 // bubble runs a test in virtual time.
 func bubble(t *testing.T, f func(t *testing.T, b *bench)) {
-	virtualtime.Test(t, func(t *testing.T) { f(t, newBench(clock.NewTimed())) })
+	synctest.Test(t, func(t *testing.T) { f(t, newBench(clock.NewTimed())) })
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/supnode/supnode/internal/host/clock"
 	"github.com/supnode/supnode/internal/lease"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func restartSteps(acts []Action) []*fsm.RestartStep {
@@ -150,7 +149,7 @@ func TestU5ImportRejectsDamagedState(t *testing.T) {
 }
 
 func TestU5DriverRestsAfterExportAndFencesAfterLongGap(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := clock.NewTimed()
 		b := newBench(c)
 		b.run()

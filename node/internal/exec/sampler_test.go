@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/node/internal/guardian"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 type processes = []guardian.ProcessSnapshot
@@ -31,7 +31,7 @@ func TestCPUBetween(t *testing.T) {
 func TestF3BusyNodeSamplesLessOften(t *testing.T) {
 	const scan = 100 * time.Millisecond
 	for busy, want := range map[bool]time.Duration{false: scan, true: 10 * scan} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			var began []time.Time

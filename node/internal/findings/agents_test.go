@@ -3,12 +3,12 @@ package findings
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/format"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestAgentsThatStayOffMakeOneProblem(t *testing.T) {
@@ -29,7 +29,7 @@ func TestAgentsThatStayOffMakeOneProblem(t *testing.T) {
 		"its replacement stops": {"+a1 2h -a1 1s +a2 1m -a2 1m", "agent a2 has"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			virtualtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				s, watcher := fsm.New(), new(agentWatcher)
 				do := func(cmd fsm.Command) {
 					s.Apply(s.Index()+1, fsm.Entry{Wall: time.Now().UnixNano(), Commands: []fsm.Command{cmd}})

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -14,7 +15,6 @@ import (
 	"github.com/supnode/supnode/node/internal/agent"
 	"github.com/supnode/supnode/node/internal/guardian/internal/runrecord"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // oneSibling is a Network with the name db.
@@ -25,7 +25,7 @@ func (*oneSibling) Siblings(sup.Key, sup.Incarnation) ([]string, bool, <-chan st
 }
 
 func TestUnwritableHostsFileIsAProblemUntilARetrySucceeds(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		failures, web := new(health.Tasks), agent.Spawn{}
 		web.Key = sup.Key{Supervisor: "shop", Child: "web"}
 		r := &Runner{

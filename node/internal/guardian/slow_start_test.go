@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/internal/lease"
@@ -23,7 +24,6 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
-	"github.com/supnode/supnode/test/virtualtime"
 	"golang.org/x/sys/unix"
 )
 
@@ -162,7 +162,7 @@ func TestWaitsLengthenOnlyTheLimitThatKills(t *testing.T) {
 }
 
 func TestStartWaitsWhileItsSamplingIsHeldUp(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		starting := newTask(agent.Spawn{})
 		r := &Runner{startWaits: startWaits{samples: map[*task]proc.Activity{starting: {At: time.Now()}}}}
 		time.Sleep(waitSampleInterval)
@@ -211,7 +211,7 @@ func TestDefaultRecheckTellsBusyFromHung(t *testing.T) {
 
 func TestProbeReadsTheResponseButDoesNotWaitForAnEndlessOne(t *testing.T) {
 	for lasts, wantRead := range map[time.Duration]bool{100 * time.Millisecond: true, time.Hour: false} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			client, server := net.Pipe()
 			written := make(chan error)
 			go func() {
@@ -250,7 +250,7 @@ func TestWaitForWebSocketsIsAddedToTheStopTimeout(t *testing.T) {
 		"after slow requests": {timeout: 60 * s, signalAt: 56 * s, sockets: 1, closedAt: 59 * s, killAt: 64 * s},
 		"the node is leaving": {timeout: 5 * s, signalAt: s, sockets: 1, leaving: true, closedAt: 4 * s, killAt: 5 * s},
 	} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r, c, signalled := &Runner{nodeLeaving: x.leaving}, newTask(agent.Spawn{}), time.Now()
 			c.webSockets.count = x.sockets
 			r.scheduleStop(c, 0, int64(x.timeout))

@@ -4,13 +4,13 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 	"unicode/utf8"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/supnode/supnode/fsm"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func selectors(names ...string) func(*Config) {
@@ -182,7 +182,7 @@ func TestS29SelectorIsRetriedForPendingChild(t *testing.T) {
 
 // Application selectors that hang, panic or run slowly do not affect the leader's loop.
 func TestS29SelectorsRunOutsideDriverLoop(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		hang := make(chan struct{})
 		all := sup.NewSelectors()
 		all.Register("first", func(nodes []sup.SelectorNode, _ sup.SelectorChild) (sup.NodeName, error) {

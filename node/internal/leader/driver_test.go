@@ -15,7 +15,6 @@ import (
 	"github.com/supnode/supnode/internal/lease"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/machine"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestMain(m *testing.M) {
@@ -26,7 +25,7 @@ func TestMain(m *testing.M) {
 var errLost = errors.New("leadership lost while committing log")
 
 func TestDriverLeadsAgentsAndAnswers(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := begin(t, 2*time.Millisecond, "n1", "n2", "n3")
 		res := r.ask("k", start("a", sup.RoundRobin, "x", "y", "z"))
 		if res.Status != fsm.Pending {
@@ -64,7 +63,7 @@ func TestDriverLeadsAgentsAndAnswers(t *testing.T) {
 }
 
 func TestDriverMovesChildrenOfNodeThatRefuses(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond, "n1", "n3")
 		n2 := r.agent("n2")
 		time.Sleep(time.Second)
@@ -95,7 +94,7 @@ func TestDriverMovesChildrenOfNodeThatRefuses(t *testing.T) {
 }
 
 func TestDriverCancelsProbeWhenNodeResponds(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond, "n1")
 		n2 := r.agent("n2")
 		time.Sleep(time.Second)
@@ -128,7 +127,7 @@ func TestDriverCancelsProbeWhenNodeResponds(t *testing.T) {
 }
 
 func TestDriverResignsWhenOutcomeIsUnknown(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond, "n1", "n2")
 		time.Sleep(time.Second)
 		r.log.mu.Lock()
@@ -146,7 +145,7 @@ func TestDriverResignsWhenOutcomeIsUnknown(t *testing.T) {
 
 // TestDriverClosesWhileLogHangs: streams close so that agents can find the next leader.
 func TestDriverClosesWhileLogHangs(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond, "n1", "n2")
 		time.Sleep(time.Second)
 		r.log.mu.Lock()
@@ -172,7 +171,7 @@ func TestDriverClosesWhileLogHangs(t *testing.T) {
 }
 
 func TestDriverClosesImpersonatingStream(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond)
 		a := &fakeAgent{name: "n2", conn: newFakeConn()}
 		a.conn.peer = "n3"
@@ -190,7 +189,7 @@ func TestDriverClosesImpersonatingStream(t *testing.T) {
 }
 
 func TestDriverClosesStalledAgentStream(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond)
 		c := newFakeConn()
 		r.tasks.Go(func() {
@@ -251,7 +250,7 @@ func TestDriverUnderLoad(t *testing.T) {
 
 // A lease is renewed even while a slow apply keeps the Machine from reading the state (F2).
 func TestF2DriverRenewsLeasesWhileEntryIsApplied(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond)
 		a := r.agent("n2")
 		time.Sleep(2 * time.Second)
@@ -269,7 +268,7 @@ func TestF2DriverRenewsLeasesWhileEntryIsApplied(t *testing.T) {
 // An agent of a large cluster resends a dropped report only after several seconds, and its
 // supervisor's start waits for that.
 func TestDriverQueuesReportFromEveryNodeWhileBusy(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond)
 		a := r.agent("n2")
 		time.Sleep(time.Second)
@@ -289,7 +288,7 @@ func TestDriverQueuesReportFromEveryNodeWhileBusy(t *testing.T) {
 }
 
 func TestDriverBatchesRoutineRenewalsOfLargeCluster(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond)
 		agents := make([]*fakeAgent, 200)
 		for i := range agents {
@@ -340,7 +339,7 @@ func TestDriverBatchesRoutineRenewalsOfLargeCluster(t *testing.T) {
 
 // A new leader's first grants wait for a commit, which must not queue behind the other agents' frames.
 func TestDriverHandlesCommitBeforeQueuedFrames(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond)
 		busy := r.agent("n2")
 		time.Sleep(time.Second)

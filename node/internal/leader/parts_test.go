@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 	"weak"
 
 	"github.com/supnode/supnode/fsm"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // The next part is proposed once this server has applied the previous part and the other servers the
@@ -56,7 +56,7 @@ func TestF1OnePartIsInFlight(t *testing.T) {
 
 // A manifest too large for one entry is staged in parts, unless it would be rejected.
 func TestF1LargeManifestIsStaged(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := begin(t, 2*time.Millisecond, "n1", "n2", "n3")
 		var names []string
 		for i := range MaxPlacements + 1 {

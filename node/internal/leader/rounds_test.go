@@ -14,7 +14,6 @@ import (
 	"github.com/supnode/supnode/internal/host/clock"
 	"github.com/supnode/supnode/internal/lease"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 var threeVoters = []raft.Server{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}, {ID: "n4", Suffrage: raft.Nonvoter}}
@@ -222,7 +221,7 @@ type fixedClock struct {
 func (c fixedClock) Now() Instant { return c.now }
 
 func TestL8DriverGrantsAndReadsWhileLogHangs(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		voters := &fakeVoters{}
 		voters.term.Store(1)
 		r := beginWith(t, time.Millisecond, voters)

@@ -5,12 +5,10 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestBlockedHandlerDelaysOnceAndKeepsTheOrder(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var q writeQueue
 		var written []int
 		began, unblocked := time.Now(), make(chan struct{})

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -20,7 +21,6 @@ import (
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // world is a cluster on virtual time, and the receiver of its calls. Its first leader is n1.
@@ -49,7 +49,7 @@ type receivedMessage struct {
 }
 
 func inWorld(t *testing.T, test func(*world), followers ...sup.NodeName) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, began: time.Now(), leader: "n1", state: fsm.New(), servers: map[sup.NodeName]*fakeServer{}}
 		value := []byte(`{"webhook": "http://chat.test/hooks/t0ken", "heartbeat": "http://monitor.test/t0ken"}`)
 		w.apply(fsm.Command{Bootstrap: &fsm.Bootstrap{Cluster: "c", Version: format.Version}})

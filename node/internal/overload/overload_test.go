@@ -7,12 +7,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/supnode/supnode/test/await"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 const ttl = 3 * time.Second
@@ -43,7 +43,7 @@ func TestOnlyAMeasuredCauseIsNamed(t *testing.T) {
 		"paused or throttled":          {ttl, 0, Pressure{-1, -1, -1}},
 		"measured no delay of its own": {ttl / 100, 0, Pressure{95, 60, 90}},
 	} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			m := newMonitor(c.Pressure, nil)
 			for range minLapses {
 				m.delay(c.delay, c.turn)
@@ -57,7 +57,7 @@ func TestOnlyAMeasuredCauseIsNamed(t *testing.T) {
 }
 
 func TestRepeatedLapsesAreAProblemForAWhile(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := newMonitor(Pressure{}, nil)
 		expect := func(after string, problems int) {
 			t.Helper()
@@ -81,7 +81,7 @@ func TestRepeatedLapsesAreAProblemForAWhile(t *testing.T) {
 
 func TestEarlierPauseDoesNotExplainARestartOfTheServers(t *testing.T) {
 	for _, renewedFor := range []time.Duration{0, ttl / 2} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			m := newMonitor(Pressure{}, nil)
 			m.delay(2*ttl, 0)
 			m.RecordLapse(m.Read(ttl), true, true)
@@ -107,7 +107,7 @@ func TestLapsesMentionChildrenOnlyIfSomeStopped(t *testing.T) {
 }
 
 func TestPausesCauseNoWarning(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := newMonitor(Pressure{}, nil)
 		for range 2 * warnAfter {
 			m.delay(ttl, 0)

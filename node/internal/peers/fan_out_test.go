@@ -5,12 +5,10 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
-
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestFanOutIsBoundedAndKeepsOrder(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		targets := make([]int, 3*maxFanOut)
 		for i := range targets {
 			targets[i] = i

@@ -4,14 +4,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestBacklogRetriesABurstWithoutPolling(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const callers, capacity = 10_000, 1000
 		backlog := NewBacklog()
 		var inProgress, tries atomic.Int64

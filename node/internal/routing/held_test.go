@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -13,7 +14,6 @@ import (
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/virtual"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func newLargeClusterAgent(t *testing.T, network *virtual.Network) *Router {
@@ -27,7 +27,7 @@ func newLargeClusterAgent(t *testing.T, network *virtual.Network) *Router {
 }
 
 func TestA9AgentBacksOffFromAFrozenServer(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := virtual.NewNetwork()
 		frozen, dials := network.Start("n1"), 0
 		var kernel sync.WaitGroup
@@ -48,7 +48,7 @@ func TestA9AgentBacksOffFromAFrozenServer(t *testing.T) {
 }
 
 func TestA9LateReplyOfADeposedLeaderReplacesNoStream(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := virtual.NewNetwork()
 		r := newLargeClusterAgent(t, network)
 		open := func(name sup.NodeName, term uint64) candidate {
@@ -83,7 +83,7 @@ func streamTo(t *testing.T, network *virtual.Network, r *Router, leader sup.Node
 }
 
 func TestA9RedialWaitsWhileRenewalsAreLate(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := virtual.NewNetwork()
 		r := newLargeClusterAgent(t, network)
 		streamTo(t, network, r, "n1")
@@ -98,7 +98,7 @@ func TestA9RedialWaitsWhileRenewalsAreLate(t *testing.T) {
 }
 
 func TestA9SilentLeaderIsRedialedLaterThanOneThatExited(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		redialAfter := func(exited bool) time.Duration {
 			network := virtual.NewNetwork()
 			r := newLargeClusterAgent(t, network)

@@ -3,17 +3,17 @@ package routing
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/node/internal/peers"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/virtual"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // The checks and handshakes of 1,000 subscribers would starve an election.
 func TestAgentOfALargeClusterKeepsItsReadSourceInAnElection(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newLargeClusterAgent(t, virtual.NewNetwork())
 		r.source.name, r.source.leader = "n2", "n1"
 		r.replacedAt.Store(new(time.Now()))
@@ -29,7 +29,7 @@ func TestAgentOfALargeClusterKeepsItsReadSourceInAnElection(t *testing.T) {
 
 // A new leader would otherwise send all of its readers to the followers at once, each with a handshake.
 func TestAgentsOfALargeClusterLeaveTheLeaderGradually(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := virtual.NewNetwork()
 		for _, name := range []sup.NodeName{"n1", "n2"} {
 			openVirtualPort(t, network, name).Handle(peers.MethodWho, func(context.Context, sup.NodeName, []byte) (any, error) {
@@ -54,7 +54,7 @@ func TestAgentsOfALargeClusterLeaveTheLeaderGradually(t *testing.T) {
 
 // The read must have time left to ask the servers that still answer.
 func TestAgentWithoutALeaderWaitsForNoSilentServer(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := virtual.NewNetwork()
 		network.Start("n1") // it finishes no handshake
 		r, began := newLargeClusterAgent(t, network), time.Now()

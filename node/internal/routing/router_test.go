@@ -3,16 +3,16 @@ package routing
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // A request waiting on a silent host is redirected as soon as a new leader is known.
 func TestRequestAbandonsDeposedLeader(t *testing.T) {
 	t.Parallel()
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		begin := time.Now()
 		leader := func() sup.NodeName {
 			switch d := time.Since(begin); {

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -16,7 +17,6 @@ import (
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/virtual"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 type fixedRole struct {
@@ -55,7 +55,7 @@ func TestSearchBacksOffOnlyOnAgentsWithoutLease(t *testing.T) {
 
 func TestStaggerDelaysRelayOnlyToNewLeaderThatMayBeBusy(t *testing.T) {
 	t.Parallel()
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const interval, stagger = 400 * time.Millisecond, 500 * time.Millisecond
 		for leader, want := range map[sup.NodeName]time.Duration{"n1": interval / 4, "n3": interval/4 + stagger, "n4": interval / 4} {
 			plan := newDialPlan("n1", func(float64) time.Duration { return stagger })
@@ -72,7 +72,7 @@ func TestStaggerDelaysRelayOnlyToNewLeaderThatMayBeBusy(t *testing.T) {
 // Every further attempt would cost the new leader of a large cluster another TLS handshake.
 func TestL7StaggeredAgentDialsBusySuccessorOnce(t *testing.T) {
 	t.Parallel()
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := virtual.NewNetwork()
 		var servers []peers.Server
 		for _, name := range []sup.NodeName{"n1", "n2", "n3"} {

@@ -4,9 +4,8 @@ import (
 	"context"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func busyFor(d time.Duration) Busy {
@@ -26,7 +25,7 @@ func TestF3BusyNodeLeavesWorkATenthOfTheTime(t *testing.T) {
 		"busy for a while": {work: 5 * slice, busy: 3 * slice, wantRest: 2 * slice},
 		"shutdown":         {work: 5 * slice, busy: time.Hour, cancelled: true},
 	} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			if c.cancelled {
@@ -52,7 +51,7 @@ func (c slowConn) Write(p []byte) (int, error) { return c.Read(p) }
 
 func TestF3TransferRestsButNotForItsWaits(t *testing.T) {
 	for name, transfer := range map[string]func(net.Conn, []byte) (int, error){"read": net.Conn.Read, "write": net.Conn.Write} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
 			_, err := transfer(busyFor(time.Hour).Conn(slowConn{}), nil)
 			if rest := time.Since(began) - time.Minute; err != nil || rest != 9*slice {

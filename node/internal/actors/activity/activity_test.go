@@ -10,7 +10,6 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/internal/actors/actorhost"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 var work = actor.DefineCast[time.Duration]("work")
@@ -54,7 +53,7 @@ func read(t *testing.T, o *observer) readings {
 }
 
 func TestStuckHandlerIsAProblemButABacklogIsNot(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		o, send := observeWorker(t)
 		check := func(after time.Duration, problem string, want readings) {
 			t.Helper()
@@ -73,7 +72,7 @@ func TestStuckHandlerIsAProblemButABacklogIsNot(t *testing.T) {
 }
 
 func TestTimingIsBoundedAndResumes(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		o, send := observeWorker(t)
 		send(5000, 0)
 		time.Sleep(2 * time.Second)

@@ -15,7 +15,6 @@ import (
 	"github.com/supnode/supnode/node/internal/actors/behaviors"
 	"github.com/supnode/supnode/node/internal/agent"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 	"go.uber.org/goleak"
 )
 
@@ -36,7 +35,7 @@ type rig struct {
 
 // run runs a test in a bubble of fake time, with a lease of ten seconds.
 func run(t *testing.T, test func(t *testing.T, r *rig)) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := actor.New("counter", func(c *actor.Context, start int) (*int, error) {
 			switch {
 			case start < 0:

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func childKey(i int) sup.Key {
@@ -38,7 +38,7 @@ func TestWhichCheckpointsAreDelayed(t *testing.T) {
 
 // Checkpoints of many children are sent promptly in batches, and each child gets its own result.
 func TestCheckpointsAreBatched(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		went, odd := make(chan int, 100), errors.New("odd")
 		b := New(nil, func(_ context.Context, all []fsm.Checkpoint) []error {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/internal/poll"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // recordingStream is a stream that reports each write and its size.
@@ -25,7 +24,7 @@ func (s recordingStream) Write(b []byte) error {
 // After a burst, casts are batched into larger writes. Urgent frames and isolated casts are not
 // delayed.
 func TestBurstOfCastsIsBatched(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := New(Config{Node: "a", Directory: emptyDirectory{}})
 		defer c.Close()
 		l, conn, r := newPeerConn(c, target{"b", ""}), recordingStream{wrote: make(chan int, 1000)}, &route{}

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/rpc"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // describeCalls lists the calls, their traces and their cancellations in a batch of frames.
@@ -32,7 +32,7 @@ func describeCalls(frames []byte) (list []string) {
 
 // A call counts as unsent only if no peer can ever see it, whatever that peer does with deadlines.
 func TestRule_S41_CallThatEndsInTheQueueIsNeverWritten(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := New(Config{Node: "a", Directory: emptyDirectory{}})
 		defer c.Close()
 		l := newPeerConn(c, target{"b", ""})

@@ -9,13 +9,12 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/internal/actors/actorhost"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // If a peer does not read its replies, the receiver stops reading until it does or disconnects,
 // which bounds the queue.
 func TestUnreadRepliesStopTheReader(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := New(Config{Node: "b"})
 		defer c.Close()
 		c.Use(actor.NewSystem(actorhost.Options{Node: "b", Registry: actor.NewRegistry(), Router: c}))

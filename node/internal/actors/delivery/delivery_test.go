@@ -12,7 +12,6 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/request"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // fakeCluster keeps one key. Its first Record fails if flaky is set.
@@ -47,7 +46,7 @@ func TestRetrySendsAgainOnlyIfNothingWasDelivered(t *testing.T) {
 		"recorded late": {flaky: true, first: sup.CodeOutcomeUnknown, sends: 1},
 		"mailbox full":  {busy: true, first: sup.CodeBusy, sends: 2},
 	} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			s, sends := New("n1", &fakeCluster{flaky: c.flaky}), 0
 			defer s.Close()
 			send := func(context.Context) (json.RawMessage, error) {
@@ -92,7 +91,7 @@ func (c *slowClaims) Record(_ context.Context, d fsm.Delivered) (*fsm.Outcome, e
 }
 
 func TestKeyIsReleasedIfItsClientLeavesDuringTheClaim(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		cluster := &slowClaims{}
 		s := New("n1", cluster)
 		defer s.Close()

@@ -3,6 +3,7 @@ package locator
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/actor"
@@ -11,7 +12,6 @@ import (
 	"github.com/supnode/supnode/node/internal/lifetime"
 	"github.com/supnode/supnode/node/internal/peers"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // agentNode has no replica and always finds incarnation 7.
@@ -23,7 +23,7 @@ func (agentNode) ReadPlace(context.Context, sup.Key, bool) (Place, uint64, error
 }
 
 func TestAgentCacheInvalidation(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := New(agentNode{}, peers.NewBook(nil, nil), &wakeup.Children{}, lifetime.New("a1", nil))
 		defer l.Close()
 		k := actor.RefTo("pool", "w").Key()

@@ -18,7 +18,6 @@ import (
 	"github.com/supnode/supnode/node/internal/lifetime"
 	"github.com/supnode/supnode/node/internal/peers"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 var worker = actor.RefTo("pool", "w").Key()
@@ -121,7 +120,7 @@ var replicaLags = map[string]func(*follower){
 func TestFollowerDoesNotWaitForItsReplica(t *testing.T) {
 	for name, lag := range replicaLags {
 		t.Run(name, func(t *testing.T) {
-			virtualtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				f, l := newFollower(t)
 				lag(f)
 				version := l.Version()
@@ -146,7 +145,7 @@ func TestFollowerDoesNotWaitForItsReplica(t *testing.T) {
 
 func TestFollowerUsesReplicaIfLeaderIsSlow(t *testing.T) {
 	for _, name := range []string{"starting", "passive"} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f, l := newFollower(t)
 			replicaLags[name](f)
 			f.slow = true
@@ -163,7 +162,7 @@ func TestFollowerUsesReplicaIfLeaderIsSlow(t *testing.T) {
 }
 
 func TestLocalStartDoesNotWaitForLeader(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, l := newFollower(t)
 		replicaLags["starting"](f)
 		f.slow = true

@@ -5,17 +5,17 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/supnode/supnode/node/internal/lifetime"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestLongRetryIsLoggedOnce(t *testing.T) {
 	for fails, want := range map[time.Duration]int{warnAfter / 2: 0, 10 * warnAfter: 1} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var logged strings.Builder
 			log := hclog.New(&hclog.LoggerOptions{Output: &logged})
 			end := time.Now().Add(fails)
@@ -34,7 +34,7 @@ func TestLongRetryIsLoggedOnce(t *testing.T) {
 
 // A feed fails when its history is compacted, and when its last monitor ends.
 func TestFeedThatFailsRarelyIsNotLogged(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var logged strings.Builder
 		log := hclog.New(&hclog.LoggerOptions{Output: &logged})
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Hour)

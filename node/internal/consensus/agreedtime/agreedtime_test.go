@@ -5,16 +5,16 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/internal/host/clock"
 	"github.com/supnode/supnode/node/internal/leader"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestMajorityOutvotesAWrongClock(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var down atomic.Bool
 		s := &Sampler{
 			Clock:  clock.NewTimed(),

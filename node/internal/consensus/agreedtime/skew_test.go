@@ -5,16 +5,16 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/internal/host/clock"
 	"github.com/supnode/supnode/node/internal/leader"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestOnlyALastingSkewIsReported(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const down = time.Duration(1)
 		var skew atomic.Int64
 		s := &Sampler{

@@ -4,17 +4,16 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestL6TransferNeedsWritesThatFitTheLease(t *testing.T) {
 	const limit = 300 * time.Millisecond
 	for writes, want := range map[[2]time.Duration]bool{{limit, time.Hour}: true, {2 * limit, limit}: true, {limit + 1, limit + 1}: false} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			left := writes[:]
 			err := timeWrite(t.Context(), limit, func(context.Context) error {
 				time.Sleep(left[0])
@@ -30,7 +29,7 @@ func TestL6TransferNeedsWritesThatFitTheLease(t *testing.T) {
 
 func TestL6TransferNeedsMajorityOfWorkingDisks(t *testing.T) {
 	for frozen, want := range map[string]bool{"": true, "b": true, "bc": true, "bcd": false, "a": false, "abcde": false} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			err := awaitMajority(ctx, "a", []raft.ServerID{"a", "b", "c", "d", "e"}, "wrote", func(ctx context.Context, id raft.ServerID) error {

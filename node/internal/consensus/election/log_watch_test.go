@@ -3,9 +3,8 @@ package election
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 const testStall = 10 * time.Second
@@ -14,7 +13,7 @@ const testStall = 10 * time.Second
 // once.
 func watched(t *testing.T, tick func(since time.Duration) logState) (asked time.Duration, lagging bool) {
 	t.Helper()
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 		defer cancel()
@@ -45,7 +44,7 @@ func TestL6HangingWriteTransfersLeadership(t *testing.T) {
 }
 
 func TestL8HigherTermEndsLeadershipWithoutTransfer(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), testStall/4)
 		defer cancel()
 		w := logWatch{

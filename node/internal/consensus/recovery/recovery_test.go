@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -25,7 +26,6 @@ import (
 	"github.com/supnode/supnode/rpc"
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 type fakeAgent struct{ session, moved atomic.Bool }
@@ -111,7 +111,7 @@ func TestBootstrapWaitsForForeignLeases(t *testing.T) {
 	for ttl, want := range map[time.Duration]time.Duration{
 		0: 0, -1: fsm.HeldFor, time.Hour: fsm.HeldFor, 10 * time.Second: time.Duration(fsm.Lease{TTL: 10e9}.Wait()),
 	} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			log, start := hclog.NewNullLogger(), time.Now()
 			tracker := &Tracker{life: lifetime.New("n1", log), log: log}
 			tracker.EarlyContact("a1", ttl, false)

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // stallingFSM blocks at entry 3 until release is closed.
@@ -35,7 +35,7 @@ func (f *stallingFSM) Apply(entry *raft.Log) any {
 }
 
 func TestReplayKeepsEverythingBeforeStalledEntry(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		log, tick := raft.NewInmemStore(), fsm.Command{Tick: &fsm.Tick{}}
 		stop := fsm.Command{Request: &fsm.Request{Key: "k"}, StopSupervisor: &fsm.StopSupervisor{Name: "shop"}}
 		for i, c := range []fsm.Command{tick, stop, tick, tick, stop} {

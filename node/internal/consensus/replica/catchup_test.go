@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -23,7 +24,6 @@ import (
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
 	"github.com/supnode/supnode/test/virtual"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // diskImage describes the store with which a test server starts.
@@ -334,7 +334,7 @@ func TestInstallPreemptsPausedSnapshot(t *testing.T) {
 func TestServerWithGapAfterReinstalledSnapshotRecovers(t *testing.T) {
 	t.Parallel()
 	// In real time, no election would succeed within the short timeout while other tests occupy the CPUs.
-	virtualtime.Test(t, serverWithGapRecovers)
+	synctest.Test(t, serverWithGapRecovers)
 }
 
 func serverWithGapRecovers(t *testing.T) {

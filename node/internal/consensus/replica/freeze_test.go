@@ -6,8 +6,6 @@ import (
 	"testing/synctest"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // recordingLink accepts all entries, and records their indexes and the commit index.
@@ -28,7 +26,7 @@ func (l *recordingLink) AppendEntries(_ raft.ServerID, _ raft.ServerAddress, req
 // A follower with a slow disk gets several entries in one request, which can span the end of a frozen log.
 // A request with only later entries still has the commit index that a candidate needs to catch up.
 func TestFreezeHoldsOnlyLaterEntriesOfARequest(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for last, want := range map[uint64][]uint64{4: nil, 5: {5}, 6: {5, 6}, 7: {5, 6, 7}} {
 			link, f := new(recordingLink), &freeze{last: last, ended: make(chan struct{})}
 			trans := &retryingTransport{transport: link}

@@ -2,17 +2,16 @@ package replica
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // withLeader runs test on three servers in virtual time, with the given faults.
 func withLeader(t *testing.T, p profile, test func(t *testing.T, c *randomCluster, leader *process)) {
 	p.size = 3
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newRandomCluster(t.TempDir(), 1, p, "")
 		defer c.stop()
 		if c.awaitProgress(); c.hasFailed() {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -14,7 +15,6 @@ import (
 	"github.com/supnode/supnode/internal/format"
 	"github.com/supnode/supnode/node/internal/clustersize"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // delayedLink answers each request after a delay.
@@ -62,7 +62,7 @@ func TestF4OnlyLateHeartbeatsOfALargeClusterAreExtended(t *testing.T) {
 		{"next term", clustersize.Large, raft.AppendEntriesRequest{Term: 2}, 450 * ms, nil, []string{"450ms"}},
 		{"entries", clustersize.Large, raft.AppendEntriesRequest{Term: 1, Entries: []*raft.Log{{Index: 1}}}, 450 * ms, nil, []string{"450ms"}},
 	} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			link := &delayedLink{}
 			late := newLateHeartbeatTransport(link, 300*ms)
 			late.noteSize(stateWithNodes(c.nodes))
@@ -88,7 +88,7 @@ func TestF4OnlyLateHeartbeatsOfALargeClusterAreExtended(t *testing.T) {
 
 // Raft pauses between its calls, so a call that only collected a result would delay the follower's next heartbeat.
 func TestF4AnswerDuringRaftsPauseDelaysNoHeartbeat(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		link := &delayedLink{delay: 120 * time.Millisecond}
 		late := newLateHeartbeatTransport(link, 300*time.Millisecond)
 		late.large.Store(true)

@@ -6,17 +6,16 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // Logging about a server that is down for a day must not fill the disk.
 func TestRepeatedRaftMessagesAreRateLimited(t *testing.T) {
 	t.Parallel()
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
 		l := newDedupLogger(hclog.New(&hclog.LoggerOptions{Level: hclog.Info, Output: &out, DisableTime: true}))
 		for range 6 * 90 { // for a minute and a half

@@ -3,11 +3,10 @@ package replica
 import (
 	"io"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // countingLink accepts requests unless it is broken.
@@ -26,7 +25,7 @@ func (l *countingLink) AppendEntries(_ raft.ServerID, _ raft.ServerAddress, _ *r
 }
 
 func TestOnlyRedundantRequestsAreSkipped(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		link, leads, large := &countingLink{}, true, false
 		quiet := newQuietTransport(link, 300*time.Millisecond, func() bool { return leads }, func() bool { return large })
 		expect := func(what string, req raft.AppendEntriesRequest, sent int, wait time.Duration) {

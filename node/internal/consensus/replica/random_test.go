@@ -5,12 +5,12 @@ import (
 	"math/rand/v2"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/test/machine"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestMain(m *testing.M) {
@@ -189,7 +189,7 @@ const scheduleLength = 30 * time.Second
 // runSchedule alternates storms of faults with calm periods, in which the cluster must recover. A seed
 // does not replay exactly, because the library's timers and Go's scheduler are random.
 func runSchedule(t *testing.T, seed uint64, p profile, m mutant) (c *randomCluster) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c = newRandomCluster(t.TempDir(), seed, p, m)
 		defer c.stop()
 		c.awaitProgress()

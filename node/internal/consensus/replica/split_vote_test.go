@@ -3,9 +3,8 @@ package replica
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // The round trip is a third of the election timeout, as with the lease that L7 recommends. Raft alone has
@@ -15,7 +14,7 @@ func TestVotesRarelySplitOnSlowLinks(t *testing.T) {
 	const failovers, maxSplits = 100, 8
 	for _, size := range []int{3, 5} {
 		t.Run(fmt.Sprint(size, " servers"), func(t *testing.T) {
-			virtualtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				slowLinks := profile{size: size, writeGap: time.Hour, latency: randomElectionTimeout / 6}
 				c := newRandomCluster(t.TempDir(), 1, slowLinks, "")
 				defer c.stop()
@@ -71,7 +70,7 @@ func TestRivalDelaysGrantOnlyWhileItsVoteIsDue(t *testing.T) {
 }
 
 func TestShutdownEndsTheWaitForARival(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const term, timeout, roundTrip, untilShutdown = 3, 800 * ms, 100 * ms, 10 * ms
 		r := &Replica{Timeout: timeout, quiet: newQuietTransport(nil, timeout, nil, nil)}
 		follower := &followerTransport{r: r}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -12,7 +13,6 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func commandEntry(t *testing.T, index uint64, commands ...fsm.Command) *raft.Log {
@@ -29,7 +29,7 @@ type applyingFunc func() *raft.Log
 func (f applyingFunc) Applying() *raft.Log { return f() }
 
 func TestStalledEntryIsLogged(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		start := &fsm.StartChild{Supervisor: "shop", Spec: &sup.ChildSpec{ID: "web", Args: sup.Args("secret")}}
 		stalled := commandEntry(t, 42, fsm.Command{Tick: &fsm.Tick{}}, fsm.Command{Request: &fsm.Request{Key: "k"}, StartChild: start})
 		began := time.Now()

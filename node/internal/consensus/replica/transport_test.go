@@ -5,12 +5,11 @@ import (
 	"io"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // flakyLink is an in-memory transport that disconnects at the first snapshot. Like the real one, it
@@ -71,7 +70,7 @@ func (p serverPair) wantCatchUp(t *testing.T, outage time.Duration) {
 }
 
 func TestReturningServerCatchesUpWithoutBackoff(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := startPair(t)
 		for _, outage := range []time.Duration{time.Second, 12 * time.Second, time.Minute} {
 			if err := p.leader.Apply(nil, 0).Error(); err != nil {
@@ -85,7 +84,7 @@ func TestReturningServerCatchesUpWithoutBackoff(t *testing.T) {
 }
 
 func TestServerLostDuringSnapshotCatchesUpWithoutBackoff(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := startPair(t)
 		if err := errors.Join(p.leader.Apply(nil, 0).Error(), p.leader.Snapshot().Error()); err != nil {
 			t.Fatal(err)

@@ -25,7 +25,6 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // viewAt returns a complete view whose sections all differ from those of any other index.
@@ -211,7 +210,7 @@ func (r slowReplica) Members() []fsm.Server {
 
 func TestF3BusyServerComputesTheViewLessOften(t *testing.T) {
 	for busy, want := range map[bool]time.Duration{false: 50 * time.Millisecond, true: 500 * time.Millisecond} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			s := newSource(open(t, t.TempDir(), "c"), nil)
@@ -233,7 +232,7 @@ func TestF3BusyServerComputesTheViewLessOften(t *testing.T) {
 }
 
 func TestWipedServerDoesNotLearnTheTokenModeFromItsReplay(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		h := New(View{})
 		s := newSource(h, nil)
 		s.Applied()
@@ -252,7 +251,7 @@ func TestWipedServerDoesNotLearnTheTokenModeFromItsReplay(t *testing.T) {
 
 func TestOnlyAConfirmedLeaderRewindsAView(t *testing.T) {
 	for _, barrier := range []error{nil, errors.New("deposed")} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			h := New(*viewAt(9))
 			s := newSource(h, barrier)
 			go s.Lead(t.Context())
@@ -312,7 +311,7 @@ func TestStaggeredAgentPausesBetweenCalls(t *testing.T) {
 }
 
 func TestWarningOfFailedSaveEndsAfterTheChangeIsUndone(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		h := open(t, dir, "c")
 		v := viewAt(5)

@@ -7,12 +7,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"github.com/supnode/supnode/rpc"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // beat is each of Raft's timeouts in these tests, on virtual time.
@@ -108,7 +108,7 @@ func (s *store) StoreLogs(all []*raft.Log) error {
 // play runs a scenario in virtual time.
 func play(t *testing.T, story func(w *rafts)) {
 	t.Helper()
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := &rafts{t: t}
 		defer func() {
 			for len(w.up) > 0 {

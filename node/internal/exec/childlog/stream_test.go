@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/supnode/supnode/node/internal/guardian"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // fakeSource is a Source with one in-memory log per node.
@@ -159,7 +159,7 @@ func TestLogOnAnotherNodeIsReported(t *testing.T) {
 }
 
 func TestFollowingLog(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		key := sup.Key{Supervisor: "pool", Child: "w1"}
 		l := &fakeSource{down: map[sup.NodeName]bool{}, texts: map[sup.NodeName]string{}, begin: map[sup.NodeName][]placeOf{}}
 		l.write("n1", 3, "old\nolder\n")
@@ -270,7 +270,7 @@ func TestFollowingLog(t *testing.T) {
 }
 
 func TestFollowShowsRunsThatEndBetweenPolls(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := &fakeSource{rec: Record{Status: sup.StatusIdle}, texts: map[sup.NodeName]string{}, begin: map[sup.NodeName][]placeOf{}}
 		s, err := New(l, sup.Key{Supervisor: "cron", Child: "job"}, Query{Follow: true, Lines: 10}, l.rec)
 		if err != nil {
@@ -289,7 +289,7 @@ func TestFollowShowsRunsThatEndBetweenPolls(t *testing.T) {
 }
 
 func TestFollowFromEndSkipsEarlierRuns(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := &fakeSource{texts: map[sup.NodeName]string{}, begin: map[sup.NodeName][]placeOf{}}
 		l.write("n2", 3, "old run\n")
 		l.write("n1", 5, "old run\n")

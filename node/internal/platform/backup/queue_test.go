@@ -9,7 +9,6 @@ import (
 
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/expect"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // enqueue runs a task in the background, and returns once it runs or waits.
@@ -38,7 +37,7 @@ func expectTasks(t *testing.T, q *queue, want string) {
 }
 
 func TestRestoresGoFirstAndAreCancelledByTheirPlan(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var q queue
 		restore := func(name string) <-chan error {
 			return enqueue(t, &q, newRestoreTask(sup.RestoreRequest{Volume: name, Plan: "plan-" + name}), untilInterrupted)
@@ -63,7 +62,7 @@ func TestRestoresGoFirstAndAreCancelledByTheirPlan(t *testing.T) {
 }
 
 func TestClientsWithTheSamePlanCancelOnlyTheirOwnRestores(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var q queue
 		var id string
 		for _, client := range []string{"first", "second"} {

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/service"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // fullServer leads, but cannot commit.
@@ -44,7 +44,7 @@ func (w world) leader() (leader, *fullServer) {
 
 func TestScheduleBacksOffWhileResultsCannotBeRecorded(t *testing.T) {
 	t.Setenv("PATH", "") // each attempt fails without starting a process
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l, server := newWorld(t, "db pgdata").leader()
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 		defer cancel()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -14,7 +15,6 @@ import (
 	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // fixedCluster has a state that never changes.
@@ -36,7 +36,7 @@ func TestFailedCollectionIsAProblem(t *testing.T) {
 		{ListBundle: &fsm.ListBundle{Digest: sup.Digest(sup.DigestPrefix + strings.Repeat("1", 64)), Size: 1, Entries: 1}},
 	}})
 	state.Apply(2, fsm.Entry{Clock: int64(time.Hour)})
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var tasks health.Tasks
 		s := &Service{grace: time.Minute, log: hclog.NewNullLogger()}
 		go s.Leader(fixedCluster{state: state}).collectUnused(health.WithTasks(t.Context(), &tasks))

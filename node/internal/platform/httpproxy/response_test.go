@@ -4,13 +4,12 @@ import (
 	"io"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestWebSocketOfARemovedRouteIsClosedLater(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		conn, replica := net.Pipe()
 		p, began := &Proxy{streams: map[*response]bool{{conn: conn, webSocket: true}: true}}, time.Now()
 		p.Retain(func(any) bool { return false })

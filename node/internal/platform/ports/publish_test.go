@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
@@ -18,7 +19,6 @@ import (
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/machine"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestSavedPortsOpenOnlyOnceTheViewHasSettled(t *testing.T) {
@@ -42,7 +42,7 @@ func TestCheckPortsWaitsForClosingListener(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer held.Close()
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := &Publisher{Service: &Service{peers: &peers.Client{Name: "n1", Port: new(rpc.Port)}}}
 		p.table.init()
 		added := fsm.Services{
@@ -62,7 +62,7 @@ func TestCheckPortsWaitsForClosingListener(t *testing.T) {
 func TestDrainWaitsForOpenRequests(t *testing.T) {
 	const limit = 30 * time.Second
 	for response, want := range map[time.Duration]time.Duration{0: mux.DrainTimeout, 10 * time.Second: 10*time.Second + mux.DrainTimeout, time.Hour: limit} {
-		virtualtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			s := &Service{life: lifetime.New("n1", nil), tunnels: newTunnels(), forwarded: make(chan struct{}, 1), stopAccepting: func() {}}
 			s.tunnels.track(func() {})
 			client, front := net.Pipe()

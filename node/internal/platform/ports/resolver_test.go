@@ -4,11 +4,11 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/node/internal/platform/proxy"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // replicaSet is a cluster with one replica set.
@@ -29,7 +29,7 @@ func (s *replicaSet) Replicas(context.Context, sup.Key, bool) ([]sup.ChildInfo, 
 }
 
 func TestConnectionsRotateOverReadyReplicas(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		set := &replicaSet{}
 		for i, node := range []sup.NodeName{"n1", "n2", "n3"} {
 			set.replicas = append(set.replicas, sup.ChildInfo{Behavior: sup.ExecBehavior, Status: sup.StatusRunning, Node: node, Port: i + 1})
@@ -94,7 +94,7 @@ func (c *laggingCluster) Child(_ context.Context, _ sup.Key, _ string, stale boo
 }
 
 func TestLeaderCorrectsLaggingReplica(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := &laggingCluster{
 			nearest: sup.ChildInfo{Behavior: sup.ExecBehavior, Status: sup.StatusRunning, Node: "n1", Incarnation: 1},
 			leader:  sup.ChildInfo{Behavior: sup.ExecBehavior, Status: sup.StatusRunning, Node: "n2", Incarnation: 2},

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/miekg/dns"
@@ -13,7 +14,6 @@ import (
 	"github.com/supnode/supnode/internal/stream/mux"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestHoldAfterAFailedAttempt(t *testing.T) {
@@ -37,7 +37,7 @@ func TestHoldAfterAFailedAttempt(t *testing.T) {
 
 // The server has no node, so any attempt to ask one would panic.
 func TestConnectWaitsOnlyForAStart(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var s server
 		expect := func(what string, sibling fsm.Sibling, want time.Duration) {
 			s.table.Store(namesTable(sibling))

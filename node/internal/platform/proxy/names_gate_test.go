@@ -6,14 +6,14 @@ import (
 	"net"
 	"net/netip"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/internal/stream/mux"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestGateKeepsItsConnectionForTheClient(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var budget mux.Budget
 		budget.Set(1, 1)
 		var accepted []net.Conn

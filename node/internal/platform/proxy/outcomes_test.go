@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -14,7 +15,6 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestRouteIsJudgedByTheSumOfAllNodes(t *testing.T) {
@@ -100,7 +100,7 @@ func TestRouteIsJudgedByTheSumOfAllNodes(t *testing.T) {
 }
 
 func TestFailedConnectionsToAPortAreJudged(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m, port := NewManager("n1", true, hclog.NewNullLogger()), Listener{Kind: KindPort, Name: ":5432"}
 		m.metrics.add(port)
 		for range 20 {

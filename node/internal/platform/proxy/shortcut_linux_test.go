@@ -5,11 +5,11 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/node/internal/guardian"
 	"github.com/supnode/supnode/test/machine"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func routeTo(l net.Listener) *guardian.Route {
@@ -21,7 +21,7 @@ func routeTo(l net.Listener) *guardian.Route {
 func TestShortcutCountsAsOneConnectionUntilItsLastEnds(t *testing.T) {
 	l := must(net.Listen("tcp4", "127.0.0.1:0"))
 	defer l.Close()
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var s shortcuts
 		var released atomic.Bool
 		first := &passedConn{release: func() { released.Store(true) }}
@@ -50,7 +50,7 @@ func TestShortcutRefusesAnotherProgramAtTheAddress(t *testing.T) {
 	route := routeTo(l)
 	l.Close()
 	defer must(net.Listen("tcp4", route.To.String())).Close()
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var s shortcuts
 		s.add(Target{}, route, &passedConn{release: func() {}})
 		if s.dial(t.Context(), Target{}) != nil {

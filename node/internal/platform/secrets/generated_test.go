@@ -3,6 +3,7 @@ package secrets
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -12,7 +13,6 @@ import (
 	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // fixedServer is a server whose state never changes.
@@ -34,7 +34,7 @@ func (n scriptedNode) Do(context.Context, fsm.Command, string) (fsm.Outcome, err
 }
 
 func TestFailedExpiryIsReportedAndBlocksNoOther(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		state := fsm.New()
 		state.Apply(1, fsm.Entry{Commands: []fsm.Command{
 			{Bootstrap: &fsm.Bootstrap{Cluster: "c", Version: format.Version, Settings: fsm.Settings{HeartbeatInterval: 500e6, LeaseTTL: 3e9}}},

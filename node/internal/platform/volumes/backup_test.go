@@ -8,13 +8,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/node/internal/guardian"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // dumpOf returns an archive. An entry is NAME, NAME/, NAME->TARGET or, for a hard link, NAME=TARGET.
@@ -146,7 +146,7 @@ func TestClonesAreRemoved(t *testing.T) {
 }
 
 func TestStaleCloneIsAProblemUntilItIsRemoved(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newStore(t.TempDir(), "n1")
 		must(t, os.MkdirAll(s.path("a/data/.clone-1"), 0o700))
 		must(t, os.MkdirAll(s.path("b/data/.clone-1"), 0o700))

@@ -21,7 +21,6 @@ import (
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
-	"github.com/supnode/supnode/test/virtualtime"
 	"golang.org/x/sys/unix"
 )
 
@@ -147,7 +146,7 @@ func TestLogPathsAreUnique(t *testing.T) {
 }
 
 func TestBlockedLogOfSilentCommandRecovers(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		l := NewLogs(dir, LogConfig{}, hclog.NewNullLogger())
 		path := filepath.Join(dir, "pool", "w1.log")
@@ -178,7 +177,7 @@ func TestBlockedLogOfSilentCommandRecovers(t *testing.T) {
 
 // With a single file, a rotation would delete the output of a command that has printed nothing new.
 func TestRetryDoesNotRotate(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		l := NewLogs(dir, LogConfig{MaxSize: MinLogSize, MaxFiles: 1}, hclog.NewNullLogger())
 		path := filepath.Join(dir, "pool", "w1.log")
@@ -542,7 +541,7 @@ func TestReadWaitsForTheFinalOutputOfACommand(t *testing.T) {
 		{name: "output is already dropped", exits: true, stalled: true, diskDelay: time.Hour},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			virtualtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				l := NewLogs(t.TempDir(), LogConfig{}, hclog.NewNullLogger())
 				defer Wait(l)
 				key, inc := sup.Key{Supervisor: "job", Child: "main"}, sup.IncarnationOf(7)
