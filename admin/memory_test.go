@@ -11,9 +11,9 @@ import (
 	"sync"
 	"testing"
 	"time"
+	"uuid"
 
 	"github.com/fxamacker/cbor/v2"
-	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
@@ -162,7 +162,7 @@ func (m *memory) do(ctx context.Context, cmd fsm.Command, key string, committed 
 	sum := sha256.Sum256(b)
 	cmd.Request = &fsm.Request{Key: key, Hash: sum[:], Own: key == ""}
 	if key == "" {
-		cmd.Request.Key = uuid.NewString()
+		cmd.Request.Key = uuid.NewV4().String()
 	}
 	res := m.apply(cmd).Results[0]
 	if res.Status == fsm.Refused {

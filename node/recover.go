@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
@@ -321,7 +321,7 @@ func (r *offlineRecovery) Commit(now time.Time) (kept string, err error) {
 
 // write creates a Raft directory that holds one snapshot.
 func (r *offlineRecovery) write(dir string, now time.Time) error {
-	disk := uuid.NewString()
+	disk := uuid.NewV4().String()
 	id := peers.ServerID(r.Node, disk)
 	var term uint64
 	r.fsm.View(func(s *fsm.State) { term = max(r.Term, r.voted, s.Term()) + 1 })

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/supnode/supnode/internal/datadir/store"
 	sup "github.com/supnode/supnode/supervisor"
 	"go.etcd.io/bbolt"
@@ -116,7 +116,7 @@ func (i *Identity) admit(name sup.NodeName, acceptCopy bool) error {
 	case !found && name == "":
 		return fmt.Errorf("%s is not a node's data directory: it has no identity", i.dir)
 	case !found:
-		i.rec = record{ID: uuid.NewString(), Name: name, location: here}
+		i.rec = record{ID: uuid.NewV4().String(), Name: name, location: here}
 		return i.create()
 	case name != "" && rec.Name != name:
 		return fmt.Errorf("the data directory %s belongs to node %s, not %s: correct node.name, or use a different node.data_dir for %s",

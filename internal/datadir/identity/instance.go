@@ -6,8 +6,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"strconv"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // Keys of settingsBucket.
@@ -28,7 +27,7 @@ func (i *Identity) identifyInstance(inheritedLock bool) {
 		return
 	}
 	sum := fnv.New64a()
-	fmt.Fprint(sum, cmp.Or(boot, uuid.NewString()), " ", i.rec.location.device, " ", i.rec.location.inode)
+	fmt.Fprint(sum, cmp.Or(boot, uuid.NewV4().String()), " ", i.rec.location.device, " ", i.rec.location.inode)
 	i.instance = max(sum.Sum64(), 1)
 	text := strconv.FormatUint(i.instance, 10)
 	if i.setting(instanceKey) != text {

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/supnode/supnode/node/internal/agent"
 	"github.com/supnode/supnode/node/internal/guardian/internal/cgroup"
 	sup "github.com/supnode/supnode/supervisor"
@@ -82,7 +82,7 @@ func TestCommandsRunInNodeCgroup(t *testing.T) {
 	if path := cgroup.OfProcess(pid, []string{r.nodeID}); !strings.HasSuffix(path, "/supnode-"+r.nodeID+"/guardian-1") {
 		t.Errorf("daemon is in cgroup %s, want the guardian's", path)
 	}
-	if !startedByAny(pid, []string{r.nodeID}) || cgroup.OfProcess(pid, []string{uuid.NewString()}) != "" {
+	if !startedByAny(pid, []string{r.nodeID}) || cgroup.OfProcess(pid, []string{uuid.NewV4().String()}) != "" {
 		t.Error("the cgroup does not identify the daemon's node")
 	}
 	g := r.guardianPID(0)

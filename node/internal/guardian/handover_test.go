@@ -17,8 +17,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/supnode/supnode/internal/host/inplace"
 	"github.com/supnode/supnode/internal/lease"
 	"github.com/supnode/supnode/node/internal/agent"
@@ -112,7 +112,7 @@ type restarting struct {
 }
 
 func startRestarting(t *testing.T) *restarting {
-	r, nodeID := &restarting{t: t, dir: t.TempDir()}, uuid.NewString()
+	r, nodeID := &restarting{t: t, dir: t.TempDir()}, uuid.NewV4().String()
 	cmd := exec.Command(testBinary())
 	cmd.Env = append(os.Environ(), "ROLE=restarting:"+r.dir, "NODE_ID="+nodeID)
 	r.in = must(cmd.StdinPipe())

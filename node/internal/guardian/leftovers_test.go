@@ -13,8 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/supnode/supnode/node/internal/guardian/internal/proc"
 	"github.com/supnode/supnode/node/internal/guardian/internal/runrecord"
 	"github.com/supnode/supnode/test/await"
@@ -129,7 +129,7 @@ func TestRestartKillsAllLeftovers(t *testing.T) {
 			l.killBoth()
 			id := l.nodeID
 			if emptied {
-				id = uuid.NewString()
+				id = uuid.NewV4().String()
 				for _, name := range []string{"guardian.lock", "deadline"} {
 					if err := os.Remove(filepath.Join(data, name)); err != nil {
 						t.Fatal(err)
@@ -159,7 +159,7 @@ func TestRunRecordOutlivesLeftovers(t *testing.T) {
 	l := startNodeProcess(t, nodeConfig{Programs: []Program{p}})
 	pid := waitTicks(t, file)
 	l.killBoth()
-	n, err := writeRunRecord(l.dir, uuid.NewString())
+	n, err := writeRunRecord(l.dir, uuid.NewV4().String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -198,7 +198,7 @@ func TestKilledNodeLeavesNoFiles(t *testing.T) {
 
 // A node whose main thread has exited counts as gone, even if other threads remain.
 func TestExitingNodeCountsAsGone(t *testing.T) {
-	dir, id := t.TempDir(), uuid.NewString()
+	dir, id := t.TempDir(), uuid.NewV4().String()
 	c := exec.Command("/proc/self/exe")
 	c.Env = append(os.Environ(), "ROLE=ending:"+dir+" "+id)
 	if err := c.Start(); err != nil {
@@ -281,7 +281,7 @@ func TestProcessWithoutStartTimeIsNoLeftover(t *testing.T) {
 	machine.NeedCommand(t, "CAP_SYS_ADMIN for a mount in /proc", "unshare", append(withStat, "true")...)
 
 	successor := exec.Command("unshare", append(withStat, testBinary())...)
-	successor.Env = append(os.Environ(), "ROLE=successor:"+dir+" "+uuid.NewString())
+	successor.Env = append(os.Environ(), "ROLE=successor:"+dir+" "+uuid.NewV4().String())
 	out, err := successor.CombinedOutput()
 	switch {
 	case err != nil || !strings.HasSuffix(string(out), " <nil>"):

@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/go-hclog"
 	"github.com/supnode/supnode/node/internal/agent"
 	"github.com/supnode/supnode/node/internal/guardian/internal/boottime"
@@ -43,7 +43,7 @@ type rig struct {
 
 func newRig(t *testing.T, change ...func(*Config)) *rig {
 	t.Helper()
-	r := &rig{t: t, dir: t.TempDir(), nodeID: uuid.NewString(), session: sup.Session{Gen: 1, Seq: 1}, fence: 8 * time.Second}
+	r := &rig{t: t, dir: t.TempDir(), nodeID: uuid.NewV4().String(), session: sup.Session{Gen: 1, Seq: 1}, fence: 8 * time.Second}
 	t.Cleanup(func() { goleak.VerifyNone(t) })
 	lock, err := Acquire(context.Background(), filepath.Join(r.dir, "guardian.lock"), time.Second)
 	if err != nil {
@@ -173,7 +173,7 @@ func (r *rig) guardianPID(not int) (pid int) {
 
 // ticker returns a program that runs tickInto through the given role, and its output file.
 func ticker(dir, role string, env ...string) (Program, string) {
-	file := filepath.Join(dir, "ticks-"+role+"-"+strings.Join(env, "")+uuid.NewString()[:4])
+	file := filepath.Join(dir, "ticks-"+role+"-"+strings.Join(env, "")+uuid.NewV4().String()[:4])
 	p := Program{Command: testBinary(), Env: map[string]string{"ROLE": role + ":" + file}}
 	for _, name := range env {
 		p.Env[name] = "1"
@@ -217,7 +217,7 @@ func startNodeProcess(t *testing.T, p nodeConfig) *nodeProcess {
 	if p.Dir == "" {
 		p.Dir = t.TempDir()
 	}
-	p.NodeID = uuid.NewString()
+	p.NodeID = uuid.NewV4().String()
 	if p.TTL == 0 {
 		p.TTL, p.Renew = time.Hour, time.Minute
 	}

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/supnode/supnode/node/internal/agent"
 	"github.com/supnode/supnode/node/internal/guardian/internal/boottime"
 	"github.com/supnode/supnode/node/internal/guardian/internal/daemon"
@@ -81,7 +81,7 @@ func sleepers(b *testing.B, n int) (r *Runner, restart func() time.Duration) {
 	dir, events, session := b.TempDir(), make(chan agent.Event, n+1), sup.Session{Gen: 1, Seq: 1}
 	lock, err := Acquire(b.Context(), filepath.Join(dir, "lock"), 0)
 	if err == nil {
-		r, err = Start(Config{NodeID: uuid.NewString(), DataDir: dir, Lock: lock, Allow: Allow{"/**"}},
+		r, err = Start(Config{NodeID: uuid.NewV4().String(), DataDir: dir, Lock: lock, Allow: Allow{"/**"}},
 			func(e agent.Event) { events <- e })
 	}
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"net"
 	"sync"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/supnode/supnode/internal/format"
@@ -26,7 +26,7 @@ import (
 
 // startAgent starts the agent with the given number, which runs until the process exits.
 func startAgent(ctx context.Context, cfg config, ca *rpc.CA, number int, rec *recorder) error {
-	name, id, silent := sup.NodeName(fmt.Sprint("a", number)), uuid.NewString(), hclog.NewNullLogger()
+	name, id, silent := sup.NodeName(fmt.Sprint("a", number)), uuid.NewV4().String(), hclog.NewNullLogger()
 	files, err := ca.IssueNode(cfg.TLSDir, name, nil, 0)
 	if err != nil {
 		return err

@@ -9,8 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"unicode/utf8"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/format"
@@ -197,7 +196,7 @@ func Identify(cmd fsm.Command, key string) (*fsm.Request, error) {
 	sum := sha256.Sum256(b)
 	r := &fsm.Request{Key: key, Hash: sum[:]}
 	if key == "" {
-		r.Key, r.Own = uuid.NewString(), true
+		r.Key, r.Own = uuid.NewV4().String(), true
 	}
 	return r, nil
 }

@@ -1,10 +1,10 @@
 package recovery
 
 import (
+	"encoding/binary"
 	"slices"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/peers"
@@ -17,12 +17,12 @@ import (
 
 // NewClusterID returns the ID of a cluster that is recovered now. It is a version 7 UUID, so every
 // node that stores the ID also knows the recovery time, in any cluster version.
-func NewClusterID() string { return uuid.Must(uuid.NewV7()).String() }
+func NewClusterID() string { return uuid.NewV7().String() }
 
 // recoveredAt returns the time in a cluster ID. IDs from older versions yield the zero time.
 func recoveredAt(cluster string) time.Time {
-	if id, err := uuid.Parse(cluster); err == nil && id.Version() == 7 {
-		return time.Unix(id.Time().UnixTime()).UTC()
+	if id, err := uuid.Parse(cluster); err == nil && id[6]>>4 == 7 { // the layout is in RFC 9562, section 5.7
+		return time.UnixMilli(int64(binary.BigEndian.Uint64(id[:]) >> 16)).UTC()
 	}
 	return time.Time{}
 }

@@ -16,8 +16,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/go-hclog"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
@@ -71,7 +71,7 @@ func TestDelegationIsDetectedWithoutRoot(t *testing.T) {
 // Cgroups left by a killed node are emptied and removed.
 func TestLeftoverCgroupsAreCleared(t *testing.T) {
 	dir := machine.TempCgroup(t)
-	node := uuid.NewString()
+	node := uuid.NewV4().String()
 	left := filepath.Join(dir, "supnode-"+node, "7-1", "nested", "twice")
 	if err := os.MkdirAll(left, 0o755); err != nil {
 		t.Fatal(err)
