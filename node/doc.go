@@ -54,16 +54,14 @@ package node
 
 // # What a node changes in its process
 //
-// supnode changes four things that your program shares with it. Your flags, your other environment
+// supnode changes three things that your program shares with it. Your flags, your environment
 // variables and Prometheus's default registry stay as they are.
 //
 //   - A node calls debug.SetCrashOutput to learn which child has crashed the process. That replaces
 //     the file that your program has set. If you set yours after the node has started, the node can no
-//     longer identify that child. Crashes go to stderr in both cases.
+//     longer identify that child, nor can it with GODEBUG=tracebacklabels=0. Crashes always go to stderr.
 //   - A library that supnode imports registers /debug/vars on http.DefaultServeMux. That page shows
 //     the program's command line and memory statistics, so serve the public from a mux of your own.
-//   - A node adds tracebacklabels=1 to the variable GODEBUG, so that a crash names the actor that
-//     caused it. Processes that your program starts inherit the new value.
 //   - Package admin wraps huma.NewErrorWithContext, and passes on the errors of your own huma APIs
 //     unchanged. If you replace that function, call its previous value for operations that are not
 //     yours.

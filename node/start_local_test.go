@@ -157,13 +157,13 @@ func TestLocalNodeLogsOnlyFaultsAndActors(t *testing.T) {
 
 func TestLocalNodeBlamesOnlyTheCrashesOfActors(t *testing.T) {
 	t.Parallel()
-	for labels, blamed := range map[string]bool{"": false, ` labels:{"supnode.behavior": "counter"}`: true} {
+	for labels, blamed := range map[string]bool{"": false, " {supnode.behavior: counter}": true} {
 		dir := t.TempDir()
 		n := startLocal(t, dir)
 		_, err := supervisor.Ensure(t.Context(), n, supervisor.Options{Name: "app", Children: counters("runs")})
 		expect.NoError(t, err)
 		n.Close()
-		writeFile(t, dir+"/crash.txt", "panic: a bug\n\ngoroutine 1 [running"+labels+"]:\n")
+		writeFile(t, dir+"/crash.txt", "panic: a bug\n\ngoroutine 1 [running]"+labels+":\n")
 		child, err := startLocal(t, dir).Child(t.Context(), supervisor.Key{Supervisor: "app", Child: "runs"})
 		expect.NoError(t, err)
 		if strings.Contains(child.LastExit.Detail, "a bug") != blamed {

@@ -10,7 +10,7 @@ import (
 func shown(changes []Change) string {
 	words := make([]string, len(changes))
 	for i, c := range changes {
-		words[i] = strings.TrimRight(fmt.Sprintf("%s %s %s %s>%s", c.Action, c.Child, strings.Join(c.Fields, "+"), c.From, c.To), " >")
+		words[i] = strings.TrimRight(fmt.Sprintf("%s %s %s %s>%s", c.Action, c.Child, strings.Join(c.Fields, "+"), string(c.From), string(c.To)), " >")
 	}
 	return strings.Join(words, "; ")
 }

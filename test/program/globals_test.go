@@ -24,7 +24,6 @@ func TestImportChangesOnlyWhatTheGuideNames(t *testing.T) {
 	}
 	want, got := stateOf("plain"), stateOf("embedding")
 	want["route /debug/vars"] = "GET /debug/vars"
-	want["variable GODEBUG"] = "tracebacklabels=1"
 	want["huma.NewErrorWithContext"] = got["huma.NewErrorWithContext"] // the hook passes other errors on
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("the process-wide state with supnode (-want +got):\n%s", diff)

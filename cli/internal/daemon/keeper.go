@@ -6,7 +6,6 @@ import (
 	"os"
 	"time"
 
-	"github.com/supnode/supnode/internal/host/crash"
 	"github.com/supnode/supnode/internal/host/inplace"
 )
 
@@ -33,7 +32,7 @@ func (p *process) becomeKeeper(ctx context.Context) error {
 	if info, _ := os.Stat(p.ConfigFile); info == nil || !info.Mode().IsRegular() {
 		err = fmt.Errorf("the config %s is not a regular file, so it cannot be read again", p.ConfigFile)
 	} else {
-		err = inplace.BecomeKeeper(crash.Environ())
+		err = inplace.BecomeKeeper()
 	}
 	log.Warn("cannot start the keeper; commands will not survive a crash of supnode", "error", err)
 	return nil

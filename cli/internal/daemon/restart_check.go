@@ -24,7 +24,6 @@ import (
 	"github.com/supnode/supnode/internal/api/httpserver"
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/internal/format"
-	"github.com/supnode/supnode/internal/host/crash"
 	"github.com/supnode/supnode/internal/host/inplace"
 	"github.com/supnode/supnode/internal/host/localpeer"
 	"github.com/supnode/supnode/node"
@@ -110,7 +109,7 @@ func askBinary(ctx context.Context, path string, args []string, request []byte) 
 	var stdout, stderr outputTail
 	cmd := exec.CommandContext(ctx, path, append(slices.Clone(args), "--"+TakeoverFlag)...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(request), &stdout, &stderr, time.Second
-	cmd.Env = slices.DeleteFunc(crash.Environ(), func(entry string) bool { return strings.HasPrefix(entry, "NOTIFY_SOCKET=") })
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(entry string) bool { return strings.HasPrefix(entry, "NOTIFY_SOCKET=") })
 	err = cmd.Run()
 	complaint, output := strings.TrimSpace(string(stderr)), bytes.TrimSpace(stdout)
 	switch _, exited := errors.AsType[*exec.ExitError](err); {

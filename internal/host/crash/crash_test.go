@@ -30,7 +30,7 @@ var ways = map[string]struct {
 	init, handler func()
 	want          *sup.Crash
 }{
-	"a goroutine of an init": {init: func() { go panic("boom\ngoroutine 1 [running labels:{}]:") },
+	"a goroutine of an init": {init: func() { go panic("boom\ngoroutine 1 [running] {}:") },
 		want: &sup.Crash{Why: "panic: boom", Child: w1, Incarnation: sup.Incarnation{Gen: 1, Index: 5}, Behavior: "bomb"}},
 	"a goroutine of a handler": {handler: func() { go func() { panic(errors.New("no such table")) }() },
 		want: &sup.Crash{Why: "panic: no such table", Behavior: "bomb"}},
@@ -134,8 +134,22 @@ func TestCrashAttribution(t *testing.T) {
 	}
 }
 
+func TestLabelsAreReadWithAndWithoutQuotes(t *testing.T) {
+	want := &sup.Crash{Why: "panic: boom", Behavior: "a.b_c", Child: sup.Key{Supervisor: "my-pool", Child: "w1"}, Incarnation: sup.IncarnationOf(5)}
+	for _, header := range []string{
+		`goroutine 7 [running] {supnode.behavior: a.b_c, supnode.child: "my-pool/w1", supnode.incarnation: 5}:`,
+		`goroutine 7 [running] {empty: , supnode.behavior: a.b_c, supnode.child: "my-pool/w1", supnode.incarnation: 5, "user-key": "\", supnode.behavior: x"}:`,
+		// Release 0.12 has left this in crash.txt.
+		`goroutine 7 [running labels:{"supnode.behavior": "a.b_c", "supnode.child": "my-pool/w1", "supnode.incarnation": "5"}]:`,
+	} {
+		if diff := cmp.Diff(want, parse("panic: boom\n\n"+header+"\n")); diff != "" {
+			t.Errorf("%s\n%s", header, diff)
+		}
+	}
+}
+
 func FuzzParse(f *testing.F) {
-	f.Add("panic: boom\n\ngoroutine 34 [running labels:{\"supnode.behavior\": \"b\", \"supnode.child\": \"pool/w1\"}]:\n")
+	f.Add("panic: boom\n\ngoroutine 34 [running] {supnode.behavior: b, supnode.child: \"pool/w-1\"}:\n")
 	f.Add("SIGQUIT: quit\n\ngoroutine 1 [running]:\n")
 	f.Add(`{"why":"out of memory","memory":true}`)
 	f.Fuzz(func(t *testing.T, text string) {

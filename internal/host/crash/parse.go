@@ -3,6 +3,7 @@ package crash
 import (
 	"cmp"
 	"encoding/json"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -30,8 +31,7 @@ func parse(text string) *sup.Crash {
 		case x.Why == "" && strings.HasPrefix(line, "panic: "):
 			x.Why = clip(line)
 		case strings.HasPrefix(line, "goroutine "):
-			_, labels, _ := strings.Cut(line, " labels:{")
-			attribute(x, labels)
+			attribute(x, line)
 			x.Why = cmp.Or(x.Why, "a fatal error of Go's runtime")
 			return x
 		}
@@ -42,26 +42,27 @@ func parse(text string) *sup.Crash {
 	return x
 }
 
-// attribute sets the child from goroutine labels of the form "key": "value", "key": "value"}]:
-func attribute(x *sup.Crash, labels string) {
+// label matches one goroutine label. The runtime quotes a key or value only if it has other characters than these.
+var label = regexp.MustCompile(`("(?:[^"\\]|\\.)*"|[\w./]*): ("(?:[^"\\]|\\.)*"|[\w./]*)`)
+
+// attribute sets the child from a goroutine's header, such as: goroutine 7 [running] {key: value, key: "a value"}:
+func attribute(x *sup.Crash, header string) {
 	values := map[string]string{}
-	for {
-		var pair [2]string
-		for i, between := range []string{": ", ", "} {
-			quoted, err := strconv.QuotedPrefix(labels)
-			if err != nil {
-				return
-			}
-			pair[i], _ = strconv.Unquote(quoted)
-			labels = strings.TrimPrefix(labels[len(quoted):], between)
-		}
-		values[pair[0]] = pair[1]
-		x.Behavior = values[actor.LabelBehavior]
-		if k, ok := sup.Name(values[actor.LabelChild]).Parent(); ok {
-			token, _ := strconv.ParseUint(values[actor.LabelIncarnation], 10, 64)
-			x.Child, x.Incarnation = k, sup.IncarnationOf(token)
-		}
+	for _, pair := range label.FindAllStringSubmatch(header, -1) {
+		values[unquote(pair[1])] = unquote(pair[2])
 	}
+	x.Behavior = values[actor.LabelBehavior]
+	if k, ok := sup.Name(values[actor.LabelChild]).Parent(); ok {
+		token, _ := strconv.ParseUint(values[actor.LabelIncarnation], 10, 64)
+		x.Child, x.Incarnation = k, sup.IncarnationOf(token)
+	}
+}
+
+func unquote(word string) string {
+	if text, err := strconv.Unquote(word); err == nil {
+		return text
+	}
+	return word
 }
 
 func clip(line string) string {

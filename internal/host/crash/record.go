@@ -6,8 +6,6 @@ import (
 	"io"
 	"os"
 	"runtime/debug"
-	"strings"
-	"sync"
 
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -23,7 +21,6 @@ func Record(path string) (file *os.File, previous *sup.Crash, err error) {
 		return nil, nil, fmt.Errorf("set up crash recording: %w", err)
 	}
 	previous = Read(file)
-	showLabels()
 	if err = file.Truncate(0); err == nil {
 		err = debug.SetCrashOutput(file, debug.CrashOptions{})
 	}
@@ -48,36 +45,4 @@ func Note(file io.Writer, x *sup.Crash) error {
 		_, err = file.Write(text)
 	}
 	return err
-}
-
-const (
-	setting    = "GODEBUG"
-	withLabels = "tracebacklabels=1"
-)
-
-// own returns the original value of GODEBUG.
-var own = sync.OnceValues(func() (string, bool) { return os.LookupEnv(setting) })
-
-// showLabels adds goroutine labels to tracebacks. The runtime rereads GODEBUG when it changes.
-func showLabels() {
-	given, _ := own()
-	if !strings.Contains(given, "tracebacklabels=") {
-		_ = os.Setenv(setting, strings.TrimPrefix(given+","+withLabels, ","))
-	}
-}
-
-// Environ returns os.Environ with the original GODEBUG, for child processes.
-func Environ() []string {
-	given, there := own()
-	env := os.Environ()
-	for i, entry := range env {
-		if strings.HasPrefix(entry, setting+"=") && strings.HasSuffix(entry, withLabels) {
-			if there {
-				env[i] = setting + "=" + given
-				return env
-			}
-			return append(env[:i], env[i+1:]...)
-		}
-	}
-	return env
 }

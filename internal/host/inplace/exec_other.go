@@ -16,7 +16,7 @@ const noSignal, receiveCloseOnExec = 0, 0
 func OwnKeeper() *Keeper { return nil }
 
 // BecomeKeeper always fails.
-func BecomeKeeper([]string) error { return errors.ErrUnsupported }
+func BecomeKeeper() error { return errors.ErrUnsupported }
 
 // Exec always fails.
 func (*Handover) Exec(string, []string, []string) error { return errors.ErrUnsupported }

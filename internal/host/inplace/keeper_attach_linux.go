@@ -22,7 +22,7 @@ const (
 
 // BecomeKeeper replaces the process with a keeper, which starts the program again as its child. It returns
 // only if that fails.
-func BecomeKeeper(env []string) error {
+func BecomeKeeper() error {
 	fd, err := unix.PidfdOpen(os.Getpid(), 0) // a guardian that is not the node's child is watched through one
 	if err != nil {
 		return os.NewSyscallError("pidfd_open", err)
@@ -33,7 +33,7 @@ func BecomeKeeper(env []string) error {
 	if err := keepDeathSignal(); err != nil {
 		return err
 	}
-	return syscall.Exec("/proc/self/exe", append([]string{keeperName}, os.Args...), env)
+	return syscall.Exec("/proc/self/exe", append([]string{keeperName}, os.Args...), os.Environ())
 }
 
 var ownKeeper = findKeeper()

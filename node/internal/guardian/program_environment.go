@@ -5,11 +5,11 @@ package guardian
 import (
 	"cmp"
 	"maps"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/supnode/supnode/internal/host/crash"
 	"github.com/supnode/supnode/internal/lease"
 	"github.com/supnode/supnode/internal/manifest/envfile"
 	"github.com/supnode/supnode/node/internal/agent"
@@ -72,7 +72,7 @@ func (p Program) environ(c Config, spawn agent.Spawn) (_ []string, _ *account.Cr
 	if err != nil {
 		return nil, nil, err
 	}
-	inherited := account.Environ(c.inheritedBy(who, crash.Environ()), userEnv)
+	inherited := account.Environ(c.inheritedBy(who, os.Environ()), userEnv)
 	return p.environment(spawn.Spawn, string(c.Node), c.NodeID, fileEntries, inherited), who, nil
 }
 
