@@ -168,13 +168,12 @@ func (sv *supervisor) setClaiming(id sup.ChildID) sup.ChildID {
 
 // splitReplicaID returns the set and number of an ID such as web.2, and zero values for other IDs.
 func splitReplicaID(id sup.ChildID) (set sup.ChildID, n int) {
-	dot := strings.LastIndexByte(string(id), '.')
-	digits := string(id[dot+1:])
+	name, digits, _ := strings.CutLast(string(id), ".")
 	n, _ = strconv.Atoi(digits)
-	if dot < 0 || n < 1 || strconv.Itoa(n) != digits {
+	if n < 1 || strconv.Itoa(n) != digits {
 		return "", 0
 	}
-	return id[:dot], n
+	return sup.ChildID(name), n
 }
 
 // reaches reports whether target is among the given dependencies or, transitively, theirs.

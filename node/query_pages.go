@@ -52,10 +52,7 @@ func replicasPage(s *fsm.State, q backend.Query, limit int, keep func(*sup.Child
 func allChildrenPage(
 	s *fsm.State, after string, limit int, keep func(*sup.ChildInfo) bool,
 ) (infos []sup.ChildInfo, next string, err error) {
-	of, child := after, ""
-	if i := strings.LastIndexByte(after, '-'); i >= 0 {
-		of, child = after[:i], after[i+1:]
-	}
+	of, child, _ := strings.CutLast(after, "-")
 	from, before, err := supervisorCursor(of)
 	if _, wrong := strconv.ParseUint(child, 10, 64); err != nil || child != "" && wrong != nil {
 		return nil, "", noCursor(after)

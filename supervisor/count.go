@@ -92,12 +92,9 @@ func (id ChildID) nth(n int) ChildID { return id + "." + ChildID(strconv.Itoa(n)
 
 // nthOf is the inverse of nth. n is 0 if id does not have the form of a replica ID.
 func (id ChildID) nthOf() (of ChildID, n int) {
-	i := strings.LastIndexByte(string(id), '.')
-	if i < 0 {
-		return "", 0
-	}
-	of = id[:i]
-	if n, _ = strconv.Atoi(string(id[i+1:])); n < 1 || of.nth(n) != id {
+	set, digits, _ := strings.CutLast(string(id), ".")
+	of = ChildID(set)
+	if n, _ = strconv.Atoi(digits); n < 1 || of.nth(n) != id {
 		return "", 0
 	}
 	return of, n

@@ -14,11 +14,11 @@ func (n Name) Sub(id ChildID) Name { return n + "/" + Name(id) }
 
 // Parent returns a sub-supervisor's key in its parent. ok is false for a top-level supervisor.
 func (n Name) Parent() (k Key, ok bool) {
-	i := strings.LastIndexByte(string(n), '/')
-	if i < 0 {
+	parent, child, ok := strings.CutLast(string(n), "/")
+	if !ok {
 		return Key{}, false
 	}
-	return Key{Supervisor: n[:i], Child: ChildID(n[i+1:])}, true
+	return Key{Supervisor: Name(parent), Child: ChildID(child)}, true
 }
 
 // Depth returns a supervisor's level in its tree. The top level is 1.
