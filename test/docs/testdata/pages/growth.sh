@@ -2,7 +2,7 @@
 before=$(supnode ps | awk '{print $1, $3, $4}')
 block
 test "$(supnode ps | awk '{print $1, $3, $4}')" = "$before"
-## Spread them over the new hosts
+## add the hosts to your DNS records
 block
 await 'test "$(supnode ps | grep -w running | grep -ow "n[123]" | sort -u | wc -l)" = 3'
 ## From your own machine
