@@ -4,7 +4,7 @@
 //	go run ./bench
 //	go run ./bench -goals 'start|failover' -o json
 //
-// README.md describes the method. metrics.go lists the measurements and their targets.
+// README.md has the results. metrics.go lists the measurements and their targets.
 //
 // # Goals
 //
@@ -76,8 +76,7 @@
 //
 // The goals silence (supnode) and nomad-silence stop a follower's process, but not its commands, at a
 // random moment. The silence is tolerated until one of those commands is killed or the node is
-// declared down. Each figure is the worst of eight clusters, or of 12 in the first row. Nomad's rows
-// come from two idle cores of a 2 GHz Xeon.
+// declared down. Each figure is the worst of several clusters.
 //
 // # Servers under load
 //
@@ -135,8 +134,8 @@
 //     which plain Podman pulls once.
 //   - Routes over HTTP, and those from another node, against Caddy: Both use net/http, and a request
 //     from another node passes a second proxy.
-//   - Throughput between nodes, against HAProxy: All connections share one multiplexed stream, whose
-//     data is copied once more on each side.
+//   - Throughput between nodes, against HAProxy, in some runs: All connections share one
+//     multiplexed stream, whose data is copied once more on each side.
 //   - New connections to a name between nodes, and in some runs on one node, against HAProxy: The
 //     proxy holds the client's SYN in a netfilter queue until it has connected to the sibling, so that
 //     a closed port is refused. The two handshakes therefore run one after the other. Between nodes,
@@ -144,11 +143,12 @@
 //   - Recovery after an outage: Each node's own work shares its host's quota. The leader uses about
 //     4.3 % of a core, but the target leaves only 3.7 %. Readiness probes every 250 ms cause about a
 //     third of its work; the rest is Raft, the sampling of waits and Go's scheduler.
-//   - Checkpoints: The target is a share of a core, which depends on the machine's speed.
+//   - Checkpoints, in some runs: The target is a share of a core, which depends on the machine's speed.
 //   - The restart of a follower with a million actors, in some runs: It loads a gigabyte of state, on
 //     cores that it shares with the whole cluster.
 //   - The leader's memory per actor: Resident memory includes the heap that Go keeps between
 //     collections.
+//   - Local casts, against protoactor-go, in some runs: The two differ by less than the runs do.
 //   - Local calls, against a channel: A call also waits for its context, in a select that costs about
 //     0.3 round trips of a channel. It reads the clock once for its deadline and twice for the lease.
 //   - Remote calls with 64 callers, against protoactor-go: Each message is encoded, decoded and passed
