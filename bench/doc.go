@@ -143,6 +143,7 @@
 //   - Recovery after an outage: Each node's own work shares its host's quota. The leader uses about
 //     4.3 % of a core, but the target leaves only 3.7 %. Readiness probes every 250 ms cause about a
 //     third of its work; the rest is Raft, the sampling of waits and Go's scheduler.
+//   - The least headroom, in some runs: With 1.5, the recovery takes about as long as the benchmark waits.
 //   - Checkpoints, in some runs: The target is a share of a core, which depends on the machine's speed.
 //   - The restart of a follower with a million actors, in some runs: It loads a gigabyte of state, on
 //     cores that it shares with the whole cluster.
