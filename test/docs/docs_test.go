@@ -93,6 +93,17 @@ func (p part) steps(t *testing.T) []step {
 	return all
 }
 
+// Some parts run only in the release tier, which would find a reworded sentence too late.
+func TestActionsFindTheirSteps(t *testing.T) {
+	for _, p := range verbatimAll {
+		t.Run(p.page, func(t *testing.T) {
+			if len(p.steps(t)) == 0 {
+				t.Error("the part has no commands")
+			}
+		})
+	}
+}
+
 // runSteps runs steps of the page at path and compares their output.
 func runSteps(t *testing.T, path, bin string, all []step) {
 	if len(all) == 0 {

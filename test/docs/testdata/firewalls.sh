@@ -33,6 +33,9 @@ power_off 1
 boot 1
 await 'supnode exec app/web -- /bin/busybox true'
 connects_out # from the container's start
+# The proxy serves the port, so the rules for input decide who reaches it.
+await connects_in
+on 1 iptables -I INPUT -p tcp --dport 3000 -j DROP
 exits 28 connects_in
 
 # The rules return after a reload, and behind those of the administrator.

@@ -1,4 +1,4 @@
-## To see what takes the space
+## Check the usage as root
 ssh root@10.0.0.1 "set -e; $(declare -f block); block" | has /var/lib/supnode/raft > /dev/null
 # The images of running children stay, and a node pulls another one again.
 supnode stop staging > /dev/null
