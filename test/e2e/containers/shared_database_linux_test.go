@@ -22,7 +22,7 @@ func TestAppsShareADatabaseAtTheBridge(t *testing.T) {
 	h := s.StartHosts(harness.Config{Nodes: 1, Settings: block("publish:")})
 	s.Write("shared.yaml", block("name: shared"))
 	s.Write("blog.yaml", adapt(`{name: blog, children: [{id: web, image: "postgres:17", network: private, args: [sleep, "1000"],
-  shutdown_timeout: 0s, secrets: {PGPASSWORD: shared-db}, volumes: []}]}`))
+  shutdown_timeout: 0s, secrets: {PGPASSWORD: shared-db}, volumes: [], tmpfs: [/var/lib/postgresql/data]}]}`))
 	h.Run(block("echo net.ipv4"))
 	h.Run("printf swordfish | supnode secrets put shared-db; supnode apply --watch 0 shared.yaml blog.yaml")
 	const query = "psql -wh host.containers.internal -Atc 'select 6 * 7'"
