@@ -51,7 +51,7 @@ func (w *whole) bank() []workload {
 	b := &bank{whole: w}
 	return []workload{
 		{name: "deposits", behaviors: b.accountBehavior, use: b.deposit, audit: b.audit},
-		{name: "impatient deposits", use: b.depositImpatiently},
+		{name: "impatient deposits", use: b.depositImpatiently, isBurst: true},
 	}
 }
 

@@ -167,19 +167,28 @@ func (w *whole) lastingFaults() {
 	}
 }
 
-// expectService uses every workload through each of the hosts, and makes one change.
+// expectService uses every workload through each of the hosts, and makes one change. Bursts come last: on slow disks,
+// those of seven hosts keep the accounts busy for longer than a request may take, even without any fault.
 func (w *whole) expectService(hosts []*host) {
-	var clients sync.WaitGroup
-	for _, h := range hosts {
-		for _, load := range w.workloads {
-			clients.Go(func() { w.expectServed(load.name, h, load.use) })
-		}
-	}
-	clients.Wait()
+	w.expectWorkloads(hosts, func(load workload) bool { return !load.isBurst })
 	c := w.randomCluster
 	drain := func(ctx context.Context, p *process) error { return w.drainNode(ctx, p, pick(c, hosts...)) }
 	w.expectServed("a change", pick(c, hosts...), pick(c, w.applyNext, w.applyAndRollBack, drain, transferWithRetries))
+	w.expectWorkloads(hosts, func(load workload) bool { return load.isBurst })
 	w.note("%s", servedWithoutOne) // the history ends at a failure
+}
+
+// expectWorkloads uses the selected workloads through all the hosts at once.
+func (w *whole) expectWorkloads(hosts []*host, selected func(workload) bool) {
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	for _, h := range hosts {
+		for _, load := range w.workloads {
+			if selected(load) {
+				clients.Go(func() { w.expectServed(load.name, h, load.use) })
+			}
+		}
+	}
 }
 
 // expectServed makes a request through h. It may have to wait for one check of its server and one timeout.
