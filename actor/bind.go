@@ -48,7 +48,7 @@ func isTransferred(f reflect.StructField) bool {
 }
 
 // bindDecoded binds the refs within the value that into points to, which has just been decoded.
-func (s *System) bindDecoded(into any) { s.bindWithin(reflect.ValueOf(into), true) }
+func (s *System) bindDecoded(into any) { binder{s, map[referent]bool{}}.bind(reflect.ValueOf(into)) }
 
 // bindReply is like bindDecoded for the reply to m.
 func (s *System) bindReply(m Message, into any) {
@@ -61,48 +61,76 @@ func (s *System) bindReply(m Message, into any) {
 // pointers, slices and maps refer to, so the refs there stay as they are.
 func (s *System) bound(m Message, decoded bool) Message {
 	if m.def.holdsRefs && m.Value != nil {
-		m.Value = s.boundCopy(reflect.ValueOf(m.Value), decoded).Interface()
+		b := binder{sys: s}
+		if decoded {
+			b.seen = map[referent]bool{}
+		}
+		m.Value = b.boundCopy(reflect.ValueOf(m.Value)).Interface()
 	}
 	return m
 }
 
-func (s *System) boundCopy(v reflect.Value, decoded bool) reflect.Value {
+// A binder binds the refs within one value.
+type binder struct {
+	sys *System
+	// seen is nil unless the value was decoded. UnmarshalJSON and MigrateState can create cycles.
+	seen map[referent]bool
+}
+
+// A referent identifies what a pointer, slice or map refers to.
+type referent struct {
+	typ    reflect.Type
+	addr   any
+	length int
+}
+
+// follows reports whether to visit what v, a pointer, slice or map, refers to. It does so at most once.
+func (b binder) follows(v reflect.Value) bool {
+	r := referent{typ: v.Type(), addr: v.UnsafePointer()}
+	if v.Kind() == reflect.Slice {
+		r.length = v.Len()
+	}
+	if b.seen == nil || b.seen[r] {
+		return false
+	}
+	b.seen[r] = true
+	return true
+}
+
+func (b binder) boundCopy(v reflect.Value) reflect.Value {
 	if !holdsRefs(v.Type()) {
 		return v
 	}
 	copied := reflect.New(v.Type()).Elem()
 	copied.Set(v)
-	s.bindWithin(copied, decoded)
+	b.bind(copied)
 	return copied
 }
 
-func (s *System) bindWithin(v reflect.Value, decoded bool) {
-	if v.IsValid() && v.Kind() == reflect.Pointer && decoded {
-		v = v.Elem()
-	}
+func (b binder) bind(v reflect.Value) {
 	switch {
 	case !v.IsValid() || !holdsRefs(v.Type()):
 	case v.Type() == refType:
 		if v.CanSet() {
-			s.adopt(v.Addr().Interface().(*Ref))
+			b.sys.adopt(v.Addr().Interface().(*Ref))
 		}
 	case v.Kind() == reflect.Struct:
 		for f, field := range v.Fields() {
 			if isTransferred(f) {
-				s.bindWithin(field, decoded)
+				b.bind(field)
 			}
 		}
-	case v.Kind() == reflect.Array, v.Kind() == reflect.Slice && decoded:
+	case v.Kind() == reflect.Array, v.Kind() == reflect.Slice && b.follows(v):
 		for i := range v.Len() {
-			s.bindWithin(v.Index(i), decoded)
+			b.bind(v.Index(i))
 		}
-	case v.Kind() == reflect.Pointer && decoded:
-		s.bindWithin(v, decoded)
-	case v.Kind() == reflect.Map && decoded && v.CanInterface():
+	case v.Kind() == reflect.Pointer && b.follows(v):
+		b.bind(v.Elem())
+	case v.Kind() == reflect.Map && v.CanInterface() && b.follows(v):
 		for _, key := range v.MapKeys() {
-			value := s.boundCopy(v.MapIndex(key), decoded)
+			value := b.boundCopy(v.MapIndex(key))
 			v.SetMapIndex(key, reflect.Value{})
-			v.SetMapIndex(s.boundCopy(key, decoded), value)
+			v.SetMapIndex(b.boundCopy(key), value)
 		}
 	}
 }

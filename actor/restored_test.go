@@ -171,3 +171,34 @@ func TestRefsAreEqualHoweverTheyArrive(t *testing.T) {
 	wantErr(t, r.within(r.resume(string(spec.Args[0])), func(c *actor.Context) error { c.Restored(&saved); return nil }), nil)
 	check("a checkpoint", saved)
 }
+
+// family links its members to itself and to each other when it is decoded.
+type (
+	family struct{ Members []member }
+	member struct {
+		Ref      actor.Ref
+		Family   *family  `json:",omitempty"`
+		Siblings []member `json:",omitempty"`
+	}
+)
+
+func (f *family) UnmarshalJSON(data []byte) error {
+	err := json.Unmarshal(data, &f.Members)
+	for i := range f.Members {
+		f.Members[i].Family, f.Members[i].Siblings = f, f.Members
+	}
+	return err
+}
+
+func TestRestoredBindsTheRefsOfCyclicState(t *testing.T) {
+	r := newRig(t, withStore)
+	ref := r.s.Ref("s", "reader")
+	checkpoint, err := json.Marshal([]member{{Ref: ref}, {Ref: ref}})
+	wantErr(t, err, nil)
+	wantErr(t, r.within(r.resume(string(checkpoint)), func(c *actor.Context) error {
+		var f family
+		want(t, "Restored", c.Restored(&f), true)
+		want(t, "the ref of the last member is bound", f.Members[1].Ref == ref, true)
+		return nil
+	}), nil)
+}
