@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -161,9 +160,7 @@ func (n *Node) askClusterProblems(ctx context.Context) ([]NodeProblem, error) {
 		call, cancel := context.WithTimeout(ctx, n.port.Timeout(problemsTimeout))
 		defer cancel()
 		found, err := n.atLeader.problems.Call(call, struct{}{})
-		p, refused := errors.AsType[*sup.Problem](err)
-		tooOld := refused && p.Code == sup.CodeOlderNodes
-		if err == nil || !tooOld && n.router.LeaderName() != "" {
+		if err == nil || n.router.LeaderName() != "" {
 			return found, err
 		}
 	}

@@ -76,7 +76,7 @@ func (s *Service) OpenConsole(ctx context.Context, k sup.Key, program console.Ex
 		remote, err = s.peers.Port.DialTunnel(ctx, addr, at, ticket)
 	}
 	if err != nil {
-		return nil, peers.ChildCallError(k, at, err, "exec")
+		return nil, peers.ChildCallError(k, at, err)
 	}
 	return &Console{s, q, remote}, nil
 }

@@ -37,7 +37,7 @@ func (s *Service) FailedOutput(ctx context.Context, k sup.Key, at sup.NodeName, 
 	ctx, cancel := context.WithTimeout(ctx, s.peers.Port.Timeout(callTimeout))
 	defer cancel()
 	if err := s.peers.Port.Call(ctx, addr, at, methodFailedOutput, q, &output); err != nil {
-		return "", peers.ChildCallError(k, at, err, "the output of failed runs")
+		return "", peers.ChildCallError(k, at, err)
 	}
 	return output, nil
 }

@@ -49,7 +49,7 @@ func (s *Service) Signal(ctx context.Context, k sup.Key, signal string) error {
 	case errors.Is(err, rpc.ErrOutcomeUnknown):
 		return request.OutcomeUnknown(k, fmt.Sprintf("node %s did not confirm the signal: %s", at, err))
 	}
-	return peers.ChildCallError(k, at, err, "signals")
+	return peers.ChildCallError(k, at, err)
 }
 
 func (s *Service) signalLocal(q signalRequest) error {

@@ -8,14 +8,9 @@ import (
 )
 
 // ChildCallError converts a failed call to the child's node into a problem.
-func ChildCallError(k sup.Key, at sup.NodeName, err error, feature string) error {
-	var p *sup.Problem
-	switch {
-	case errors.As(err, &p):
+func ChildCallError(k sup.Key, at sup.NodeName, err error) error {
+	if _, ok := errors.AsType[*sup.Problem](err); ok {
 		return err
-	case IsUnsupported(err):
-		return &sup.Problem{Code: sup.CodeOlderNodes, Node: at, Reasons: []sup.NodeReason{{Node: at, Reason: "it runs an older supnode"}},
-			Detail: fmt.Sprintf("child %s runs on node %s, whose supnode version does not support %s: upgrade that node", k, at, feature)}
 	}
 	return &sup.Problem{
 		Code: sup.CodeNodeUnreachable, Node: at,

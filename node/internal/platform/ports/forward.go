@@ -10,7 +10,6 @@ import (
 	"sync"
 
 	"github.com/supnode/supnode/internal/stream/mux"
-	"github.com/supnode/supnode/internal/stream/tunnel"
 	"github.com/supnode/supnode/node/internal/guardian"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/platform/proxy"
@@ -79,11 +78,8 @@ func (s *Service) dialRemote(ctx context.Context, remote *mux.Client[endpoint], 
 	switch {
 	case refused:
 		return nil, proxy.ProblemOf(refusal)
-	case codeOf(err) == sup.CodeOlderNodes:
-		conn, err := s.openTunnel(ctx, methodConnect, e)
-		return func(_ context.Context, client net.Conn) { s.logTunnelError(tunnel.Carry(client, conn)) }, err
 	case err != nil:
-		return nil, peers.ChildCallError(e.Key, e.node, err, "port forwarding")
+		return nil, peers.ChildCallError(e.Key, e.node, err)
 	}
 	return s.piped(conn, nil)
 }

@@ -235,7 +235,7 @@ func (s *Service) openTunnel(ctx context.Context, method string, e endpoint) (co
 		conn, err = s.peers.Port.DialTunnel(ctx, addr, e.node, reply.Ticket)
 	}
 	if err != nil {
-		return nil, peers.ChildCallError(e.Key, e.node, err, "port forwarding")
+		return nil, peers.ChildCallError(e.Key, e.node, err)
 	}
 	return conn, nil
 }

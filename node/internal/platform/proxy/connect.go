@@ -108,7 +108,7 @@ func (s *server) dial(ctx context.Context, p *pool, b *fsm.Backend, lastResort b
 	if r, refused := errors.AsType[*mux.Refusal](err); refused {
 		return nil, ProblemOf(r)
 	} else if err != nil {
-		return nil, peers.ChildCallError(b.Key, b.Node, err, "published ports")
+		return nil, peers.ChildCallError(b.Key, b.Node, err)
 	}
 	return conn, nil
 }
