@@ -60,9 +60,7 @@ func (c *command) restartNode(
 	}
 	started, err := session.Fetch(ctx, c.Session, session.With((*api.Client).StartRestart, name))
 	if err != nil {
-		// The usual way to upgrade a node is the request that failed.
-		return r, session.WithUpgradeHint(err, "supnode 0.3 and earlier cannot restart in place; restart each node in the ordinary way "+
-			"(systemctl restart supnode), one host at a time, then run supnode cluster upgrade")
+		return r, err
 	}
 	r, err = session.PollUntil(ctx, c.Session, c.Timeout, session.With((*api.Client).Node, name),
 		func(n supervisor.NodeInfo) (string, error) {

@@ -35,7 +35,7 @@ func (s *Session) Finish(err error, args []string, program string) int {
 			fmt.Fprintf(&report, "This command used the context %q; see %s context list.\n", s.usedContext, program)
 		}
 		if NeedsUpgrade(err) {
-			fmt.Fprintln(&report, upgradeHint(err))
+			fmt.Fprintln(&report, "the node may run an older version of supnode; upgrade all nodes, then run supnode cluster upgrade")
 		}
 	}
 	if report.Len() > 0 {
@@ -123,24 +123,6 @@ func printJSONError(w io.Writer, err error) {
 	enc := json.NewEncoder(eventline.ForJSON(w))
 	enc.SetEscapeHTML(false)
 	_ = enc.Encode(out)
-}
-
-type hintedError struct {
-	error
-	hint string
-}
-
-func (e hintedError) Unwrap() error { return e.error }
-
-// WithUpgradeHint replaces the remedy that is printed if err shows that a node is too old.
-func WithUpgradeHint(err error, hint string) error { return hintedError{err, hint} }
-
-// upgradeHint returns the remedy for an error that satisfies NeedsUpgrade.
-func upgradeHint(err error) string {
-	if e, ok := errors.AsType[hintedError](err); ok {
-		return e.hint
-	}
-	return "the node may run an older version of supnode; upgrade all nodes, then run supnode cluster upgrade"
 }
 
 // NeedsUpgrade reports whether a node rejected a route, parameter or field that this version has.
