@@ -5,7 +5,7 @@ import "testing"
 func TestEveryWayToStartCommandWarnsAboutHandoff(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
-	const child = `{id: box, command: /bin/sh, args: [-c, "sleep 1000; docker run nginx"]}`
+	const child = `{id: box, command: /bin/sh, args: [-c, "sleep 1000; docker run nginx; exec app"]}`
 	manifest := s.write("shop.yaml", "{name: shop, children: ["+child+"]}")
 	s.prints(0, "apply "+s.write("pool.yaml", "name: pool"))
 	for _, line := range []string{

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/supnode/supnode/internal/api/phrase"
+	"github.com/supnode/supnode/internal/manifest/cmdline"
 )
 
 // commandJSON is a command as a spec stores it: ExecArgs as JSON, in the first argument. Only this
@@ -199,7 +200,7 @@ func (c *ChildSpec) editTexts(marker string, edit func(command *ExecArgs, variab
 			env[variable], changed = text, true
 		}
 	}
-	scripts := shellScripts(a.Command, a.Args)
+	scripts := cmdline.Scripts(a.Command, a.Args)
 	for i, arg := range a.Args {
 		if slices.Contains(scripts, i) {
 			continue

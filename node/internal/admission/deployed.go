@@ -96,6 +96,12 @@ func (r *candidate) deployed() map[sup.Key]declaration {
 	return r.current
 }
 
+// isUnchanged reports whether a worker is deployed, and the request would not restart it. The images must be pinned.
+func (r *candidate) isUnchanged(d declaration) bool {
+	was, isDeployed := r.deployed()[d.key]
+	return isDeployed && len(was.spec.RestartFields(*d.spec)) == 0
+}
+
 // refuse returns the refusal of a request because of one worker.
 func refuse(k sup.Key, detail string) *sup.Problem {
 	return &sup.Problem{Code: sup.CodeConflict, Supervisor: k.Supervisor, Child: k.Child, Detail: detail}

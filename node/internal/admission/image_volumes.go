@@ -29,10 +29,10 @@ func (r *candidate) checkImageVolumes(ctx context.Context) *sup.Problem {
 		if len(paths) == 0 || command.Attach != "" { // a client waits for a one-off command
 			continue
 		}
-		was, isDeployed := r.deployed()[d.key]
-		if isDeployed && len(was.spec.RestartFields(*d.spec)) == 0 {
+		if r.isUnchanged(d) {
 			continue
 		}
+		_, isDeployed := r.deployed()[d.key]
 		if paths = r.uncoveredThroughLinks(ctx, command, paths); len(paths) > 0 {
 			return refuseUncovered(d, paths, isDeployed)
 		}
