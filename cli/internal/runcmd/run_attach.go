@@ -92,8 +92,9 @@ func (c *command) attachJob(ctx context.Context, k supervisor.Key, input *jobInp
 		return func(p []byte) (int, error) {
 			mu.Lock()
 			defer mu.Unlock()
-			printed += len(p)
-			return to.Write(p)
+			n, err := to.Write(p)
+			printed += n
+			return n, err
 		}
 	}
 	input.onIdle = func() {
