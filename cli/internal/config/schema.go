@@ -81,7 +81,7 @@ type execBlock struct {
 	DenyEnv   []string `yaml:"deny_env" doc:"Globs of variables that children may not set in env or env_file, such as BASH_ENV and LD_*, which can make an allowed command run other code."`
 	Logs      logsPart `yaml:"logs" doc:"Command output, stored in DATA_DIR/logs/SUP/CHILD.log."`
 	Cgroup    string   `yaml:"cgroup" default:"auto" doc:"Parent cgroup for commands with limits or named volumes: auto (supnode's own cgroup v2, if delegated), off, or a directory. See docs/guides/exec.md."`
-	Uploads   string   `yaml:"uploads" doc:"Directory for unpacked bundles. Local users can read a bundle, unless only the accounts of apps run it. If it is set, operators can run any code on this node, whatever exec.allow says. See docs/guides/exec.md."`
+	Uploads   string   `yaml:"uploads" doc:"Directory for unpacked bundles. Local users can read bundles, unless apps have accounts and no command runs a bundle as root. If it is set, operators can run any code on this node, whatever exec.allow says. See docs/guides/exec.md."`
 	Volumes   string   `yaml:"volumes" doc:"Directory for named volumes, outside node.data_dir. The node never creates it, so that an unmounted disk is noticed. See docs/guides/volumes.md."`
 
 	InheritEnv []string `yaml:"inherit_env" doc:"Globs of the node's variables that a command of another user inherits, besides PATH, the locale, TZ and proxy settings."`

@@ -58,8 +58,11 @@ func (p Program) acquire(ctx context.Context, c Config, k sup.Key) (dir string, 
 	if err != nil {
 		return "", release, err
 	}
+	dir, _ = c.Bundles.Dir(p.Bundle)
+	if err := c.pool.Enclose(filepath.Dir(dir), who, p.Image != ""); err != nil {
+		return "", release, err
+	}
 	if !p.Writable { // a tree is private until it is needed as a directory, because it may be the source of a private file
-		dir, _ = c.Bundles.Dir(p.Bundle)
 		return dir, release, c.pool.Share(dir, 0o5, who)
 	}
 	uid, gid := who.Owner()

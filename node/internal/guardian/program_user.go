@@ -18,14 +18,19 @@ func (a Accounts) openPool() (*account.Pool, error) {
 	if a.Dir == "" || os.Geteuid() != 0 {
 		return nil, nil
 	}
+	return account.OpenPool(a.Dir, a.traces()...)
+}
+
+// traces returns globs of the node's files that belong to an app's account, or admit it.
+func (a Accounts) traces() []string {
 	traces := []string{"/run/supnode/nodes/*/*"} // the files of commands
 	if a.Volumes != "" {
 		traces = append(traces, quoteGlob(a.Volumes)+"/*/*", quoteGlob(a.Volumes)+"/*/*/*")
 	}
 	if a.Uploads != "" {
-		traces = append(traces, quoteGlob(a.Uploads)+"/*")
+		traces = append(traces, quoteGlob(a.Uploads)+"/*/*") // each node has a directory of trees
 	}
-	return account.OpenPool(a.Dir, traces...)
+	return traces
 }
 
 // user returns the credentials of a child's command and the variables of its user. The credentials are nil for a

@@ -60,18 +60,65 @@ func (p *Pool) Share(dir string, others fs.FileMode, who *Credentials) error {
 	if p.Has(who) {
 		uids, outsiders = append(uids, who.UID), uint16(info.Mode()&others)
 	}
+	if err := p.setAccess(dir, uids, allow, 0, outsiders); err != nil {
+		return fmt.Errorf("close %s to other apps, which needs POSIX access control lists (ZFS: acltype=posix): %w", dir, err)
+	}
+	return nil
+}
+
+// Enclose keeps the host's users out of the parent of directories that Share may open to them. It admits the pool's
+// accounts, who, and the users that it has admitted before. A container needs no admission, because root mounts its
+// directory. A command of root opens the parent to everyone for good, because it can change its user. Both p and who
+// may be nil.
+func (p *Pool) Enclose(dir string, who *Credentials, isContainer bool) error {
+	const enter = 0o5
+	if p == nil {
+		if hasAccessList(dir) { // the host had accounts before
+			return os.Chmod(dir, 0o755)
+		}
+		return nil
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	info, err := os.Stat(dir)
+	if err != nil {
+		return err
+	}
+	uids, outsiders := admitted(dir), uint16(0)
+	if hasAccessList(dir) {
+		outsiders = uint16(info.Mode() & enter)
+	}
+	switch {
+	case isContainer, p.Has(who):
+	case who == nil, who.UID == 0:
+		outsiders = enter
+	default:
+		uids = append(uids, who.UID)
+	}
+	err = p.setAccess(dir, uids, enter, enter, outsiders)
+	if err != nil && !errors.Is(err, errors.ErrUnsupported) { // without access lists, Share opens nothing
+		return fmt.Errorf("close %s to the host's users: %w", dir, err)
+	}
+	return nil
+}
+
+func hasAccessList(path string) bool {
+	n, err := unix.Lgetxattr(path, aclAttribute, nil)
+	return err == nil && n > aclHeader
+}
+
+// setAccess replaces the access list of a directory. The users in uids get the permissions allow, the pool's other
+// accounts get accounts, and everyone else gets outsiders.
+func (p *Pool) setAccess(dir string, uids []uint32, allow, accounts, outsiders uint16) error {
 	slices.Sort(uids)
 	entries := []aclEntry{{Tag: tagOwner, Permissions: 7}}
 	for _, uid := range slices.Compact(uids) {
 		entries = append(entries, aclEntry{tagUser, allow, uid})
 	}
-	entries = append(entries, aclEntry{Tag: tagOwningGroup, Permissions: outsiders}, aclEntry{Tag: tagGroup, ID: p.gid},
+	entries = append(entries, aclEntry{Tag: tagOwningGroup, Permissions: outsiders}, aclEntry{tagGroup, accounts, p.gid},
 		aclEntry{Tag: tagMask, Permissions: allow}, aclEntry{Tag: tagOther, Permissions: outsiders})
 	stored, _ := binary.Append(binary.LittleEndian.AppendUint32(nil, aclVersion), binary.LittleEndian, entries) // the type is fixed
-	if err := unix.Setxattr(dir, aclAttribute, stored, 0); err != nil {
-		return fmt.Errorf("close %s to other apps, which needs POSIX access control lists (ZFS: acltype=posix): %w", dir, err)
-	}
-	return nil
+	return unix.Setxattr(dir, aclAttribute, stored, 0)
 }
 
 // Adopt gives the files in a directory to the user.

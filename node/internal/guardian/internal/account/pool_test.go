@@ -125,6 +125,41 @@ func TestBundleOfAnAppIsClosedToOtherUsersUntilOneRunsIt(t *testing.T) {
 	}
 }
 
+func TestBundleOfAContainerIsClosedToTheUsersOfTheHost(t *testing.T) {
+	h := newTestHost(t)
+	p, cache := h.open(), h.dir+"/files"
+	app, named, local := h.credentials(p, "a"), &Credentials{UID: 4242, GID: 4242}, &Credentials{UID: 4243, GID: 4243}
+	start := func(p *Pool, tree string, who *Credentials, isContainer bool) {
+		t.Helper()
+		expect.NoError(t, os.Mkdir(cache+"/"+tree, 0o700))
+		expect.NoError(t, p.Enclose(cache, who, isContainer))
+		if err := p.Share(cache+"/"+tree, 0o5, who); err != nil {
+			t.Skipf("needs access control lists: %v", err)
+		}
+	}
+	wantAccess := func(who *Credentials, tree string, want bool) {
+		t.Helper()
+		if err := h.run(who, "ls files/"+tree); (err == nil) != want {
+			t.Errorf("user %d reads the tree %q with the result %v; want access = %t", who.UID, tree, err, want)
+		}
+	}
+	start(p, "named", named, false)
+	start(p, "container", nil, true)
+	start(p, "app", app, false)
+	wantAccess(named, "named", true)
+	wantAccess(app, "app", true)
+	wantAccess(app, "container", false)
+	wantAccess(local, "container", false)
+	wantAccess(local, "named", false)
+
+	start(nil, "without-accounts", local, false)
+	wantAccess(local, "without-accounts", true)
+	expect.NoError(t, os.Chmod(cache, 0o750))
+	start(p, "root", &Credentials{}, false)
+	start(p, "later", app, false)
+	wantAccess(local, "root", true) // as the workers of nginx do
+}
+
 func TestAdoptionStaysInTheDirectory(t *testing.T) {
 	h := newTestHost(t)
 	p := h.open()
