@@ -4,6 +4,7 @@
 //
 //   - A host runs the commands of at most 300 apps. Once all accounts have been used, a new app gets
 //     one that has no process, an empty home, and no volume, cached bundle or file in /tmp.
+//   - The commands of these accounts see no processes of other users, from Linux 5.8 on.
 //   - The file system of exec.uploads must support POSIX access control lists.
 //
 // If exec.users begins with another entry than auto, that user is the default instead. On a node

@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/supnode/supnode/internal/host/hostmem"
+	"github.com/supnode/supnode/node/internal/guardian/internal/account"
 	"github.com/supnode/supnode/node/internal/guardian/internal/wire"
 	"golang.org/x/sys/unix"
 )
@@ -51,6 +52,9 @@ func (w *reaper) fork(s *wire.Spawn, fds []int) (pid int, err error) {
 				_ = unix.Fchown(pipe, int(u.UID), int(u.GID))
 			}
 		}
+	}
+	if s.User != nil && account.IsPoolID(s.User.UID) && !w.procHidesOthers {
+		defer hideProcesses()()
 	}
 	attributes.Ptrace = s.OpenFiles > 0
 	defer w.score.raise()()

@@ -39,6 +39,8 @@ type reaper struct {
 	orphans *proc.ThreadChildren // children of the main thread
 	score   oomScore
 
+	procHidesOthers bool // so that the commands of apps need no /proc of their own
+
 	oomHistory oomHistory
 	freezer    freezer
 
@@ -105,6 +107,7 @@ func (w *reaper) prepare(isolation string) (err error) {
 	if err := closeOnExec(wire.FDControl); err != nil {
 		return err
 	}
+	w.procHidesOthers = procHidesOthers()
 	w.score = readOOMScore() // before the fork threads copy the descriptor table
 	if err := enterNamespace(isolation); err != nil {
 		return err
