@@ -212,3 +212,18 @@ func TestOnlyTheRefusalOfALaterNodeIsAnUnreadableRelease(t *testing.T) {
 		p.want("those after the node's restart", p.s.UnreadableReleases(), "[]")
 	}
 }
+
+func TestWaitingMessageIsStateOfItsTree(t *testing.T) {
+	p := newPlayer(t, format.Version)
+	p.register("n1", "exec", "job")
+	p.run("start app a!job b!job | finish")
+	if p.s.HasStateAt("app") {
+		t.Fatal("HasStateAt(app) = true before the message is sent, want false")
+	}
+	k := sendsTo("b", "m")
+	k.OnlyAlarms = true
+	p.write("a", k)
+	if !p.s.HasStateAt("app") {
+		t.Error("HasStateAt(app) = false, want true, because a purge would delete the message")
+	}
+}

@@ -15,6 +15,9 @@ func (s *State) HasStateAt(path sup.Name) bool {
 	if !isChild && t.Stopped != nil && s.retainedKeyWithState(t) != nil {
 		return true
 	}
+	if s.messages.toTree[path] > 0 { // they outlive a child, but not the purge of its tree
+		return true
+	}
 	for d := range t.detached.All() {
 		if (d.Key == k || within(d.Key.Supervisor, path)) && s.isLasting(t, d) {
 			return true
