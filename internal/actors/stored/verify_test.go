@@ -103,6 +103,11 @@ func (w writeOnly) MarshalText() ([]byte, error) { return fmt.Append(nil, w.n), 
 
 func TestVerifyArgument(t *testing.T) {
 	type hidden struct{ port int }
+	type options map[string]any
+	type mixed struct {
+		Level  writeOnly
+		Hidden hidden
+	}
 	for _, c := range []struct {
 		arg      any
 		rejected bool
@@ -110,6 +115,9 @@ func TestVerifyArgument(t *testing.T) {
 		{hidden{1}, true}, {map[string]any{"a": []any{hidden{1}}}, true}, {box[any]{1}, true}, {"\xff", true},
 		{map[string]any{"port": 8080, "b": box[int]{1}}, false}, {writeOnly{1}, false}, {json.RawMessage(`{"a": 1}`), false},
 		{nil, false}, {time.Second, false},
+		{options{"port": 1}, false}, {&options{"port": 1}, false}, {[]options{{"port": 1}}, false}, {map[string][]any{"a": {1}}, false},
+		{[]options{{"a": hidden{1}}}, true}, {options{"\xff": 1}, true}, {[]error{errors.New("lost")}, true},
+		{box[writeOnly]{writeOnly{1}}, false}, {[]writeOnly{{1}}, false}, {mixed{writeOnly{1}, hidden{1}}, true},
 	} {
 		encoded, _ := json.Marshal(c.arg)
 		if err := VerifyArgument(encoded, c.arg); (err != nil) != c.rejected {
