@@ -75,6 +75,43 @@ func TestRestoredReplacesTheMapsAndSlicesOfTheDefaults(t *testing.T) {
 	want(t, "the map of the defaults", fmt.Sprint(shared), "map[deleted:1]")
 }
 
+func TestRestoredKeepsTheUnsavedFieldsOfElements(t *testing.T) {
+	type shard struct {
+		N    int `json:",omitempty"`
+		conn string
+	}
+	type table struct {
+		Values   []shard
+		Pointers []*shard
+	}
+	shared := []shard{{5, "a"}, {6, "b"}, {7, "c"}}
+	got := table{Values: shared, Pointers: []*shard{{5, "a"}}}
+	r := newRig(t, withStore)
+	wantErr(t, r.within(r.resume(`{"Values":[{},{"N":2}],"Pointers":[{},{"N":2}]}`), func(c *actor.Context) error {
+		c.Restored(&got)
+		return c.Checkpoint(got)
+	}), nil)
+	restored := table{Values: []shard{{0, "a"}, {2, "b"}}, Pointers: []*shard{{0, "a"}, {2, ""}}}
+	if diff := cmp.Diff(restored, got, cmp.AllowUnexported(shard{})); diff != "" {
+		t.Errorf("Restored over prepared elements (-want +got):\n%s", diff)
+	}
+	want(t, "the slice of the defaults", fmt.Sprint(shared), "[{5 a} {6 b} {7 c}]")
+}
+
+func TestChangesBeforeTheFirstCheckpointAreNoDefaults(t *testing.T) {
+	var s struct {
+		Queue []int `json:",omitempty"`
+	}
+	r := newRig(t, withStore)
+	wantErr(t, r.within(r.spawn("w", 1), func(c *actor.Context) error {
+		c.Restored(&s)
+		s.Queue = []int{1}
+		want(t, "Restored without a checkpoint", c.Restored(&s), false)
+		s.Queue = nil
+		return c.Checkpoint(&s)
+	}), nil)
+}
+
 func TestCheckpointRefusesStateThatADefaultWouldReplace(t *testing.T) {
 	type account struct {
 		Credit  int            `json:",omitempty"`

@@ -70,7 +70,7 @@ func clearMerged(v reflect.Value, encoded []byte, absent bool) {
 		}
 	case reflect.Slice:
 		if v.CanSet() && v.Len() > 0 && v.Type().Elem().Kind() != reflect.Interface { // those may be prepared
-			v.SetZero()
+			clearElements(v, encoded)
 		}
 	case reflect.Array:
 		var elements []json.RawMessage
@@ -81,6 +81,48 @@ func clearMerged(v reflect.Value, encoded []byte, absent bool) {
 	case reflect.Struct:
 		clearMergedFields(v, encoded, absent)
 	}
+}
+
+// clearElements empties a slice. If init has set fields in its elements that are not saved, such as a connection,
+// it keeps as many elements as encoded has, and zeroes only their saved fields.
+func clearElements(v reflect.Value, encoded []byte) {
+	if !holdsUnsaved(v, 0) {
+		v.SetZero()
+		return
+	}
+	var elements []json.RawMessage
+	_ = json.Unmarshal(encoded, &elements) // decoding reports a value of another type
+	n := min(v.Len(), len(elements))
+	kept := reflect.MakeSlice(v.Type(), n, n) // other actors may share the old one
+	reflect.Copy(kept, v)
+	for i := range n {
+		clearMerged(kept.Index(i), elements[i], true)
+	}
+	v.Set(kept)
+}
+
+// holdsUnsaved reports whether v has a nonzero field that encoding/json would leave in place.
+func holdsUnsaved(v reflect.Value, depth int) bool {
+	if !v.IsValid() || depth == maxPreparedDepth || decodesItself(v.Type()) {
+		return false
+	}
+	switch v.Kind() {
+	case reflect.Pointer:
+		return holdsUnsaved(v.Elem(), depth+1)
+	case reflect.Slice, reflect.Array:
+		for i := 0; i < v.Len() && v.Type().Elem().Kind() != reflect.Uint8; i++ {
+			if holdsUnsaved(v.Index(i), depth+1) {
+				return true
+			}
+		}
+	case reflect.Struct:
+		for f, field := range v.Fields() {
+			if !field.IsZero() && (!isEncoded(f) || holdsUnsaved(field, depth+1)) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func clearMergedFields(v reflect.Value, encoded []byte, absent bool) {
