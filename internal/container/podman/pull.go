@@ -59,14 +59,19 @@ type failure struct {
 	at          time.Time
 	delay       time.Duration // before the next attempt
 	credentials string
+	room        int64 // the most free space with which the image did not fit
 }
 
-// next returns the record of a pull that has failed after f, which may be zero.
+// next returns the record of a pull that has failed after f, which may be zero. An attempt before its time does
+// not lengthen the delay, or a child's restarts during a short outage of the registry would raise it to an hour.
 func (f failure) next(err error, credentials string, now time.Time) failure {
-	if credentials != f.credentials {
+	switch {
+	case credentials != f.credentials:
 		f.delay = 0
+	case now.Sub(f.at) >= f.delay:
+		f.delay *= 2
 	}
-	return failure{err, now, min(max(2*f.delay, retryDelay), maxRetryDelay), credentials}
+	return failure{err, now, min(max(f.delay, retryDelay), maxRetryDelay), credentials, f.room}
 }
 
 // defers reports whether a pull that waits at most limit is not due yet. New credentials are tried at once.
@@ -79,14 +84,24 @@ func (f failure) isCostly() bool {
 	return errors.Is(f.err, diskspace.ErrNoSpace) || errors.Is(f.err, errRateLimited)
 }
 
+// hasGainedRoom reports whether a pull has failed for lack of space, and the disk has since gained an eighth.
+// Measuring from the best attempt keeps a disk whose usage swings from causing a download at every swing.
+func (e *Engine) hasGainedRoom(f failure) bool {
+	return errors.Is(f.err, diskspace.ErrNoSpace) && e.room() > f.room+f.room/8
+}
+
 // Check returns the reason that the node cannot run an image, as far as it is known without a pull.
 func (e *Engine) Check(image sup.Image) error {
 	if err := e.admit(image); err != nil {
 		return err
 	}
 	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.failures[Key(image)].err
+	last := e.failures[Key(image)]
+	e.mu.Unlock()
+	if e.hasGainedRoom(last) {
+		return nil
+	}
+	return last.err
 }
 
 // Pull returns an image. It asks the registry unless the image is pinned and stored. credentials is
@@ -116,7 +131,7 @@ func (e *Engine) PullForStart(ctx context.Context, image sup.Image, credentials 
 	e.mu.Lock()
 	last := e.failures[Key(image)]
 	e.mu.Unlock()
-	if last.isCostly() && last.defers(string(credentials), maxStartDelay, time.Now()) {
+	if last.isCostly() && last.defers(string(credentials), maxStartDelay, time.Now()) && !e.hasGainedRoom(last) {
 		return Image{}, last.err
 	}
 	return e.Pull(ctx, image, credentials)
@@ -139,7 +154,8 @@ func (e *Engine) Prefetch(image sup.Image, credentials []byte) {
 	e.mu.Lock()
 	last, stored := e.failures[Key(image)], e.inventory.Images[Key(image)] != nil
 	e.mu.Unlock()
-	if !stored && !last.defers(string(credentials), maxRetryDelay, time.Now()) && e.admit(image) == nil {
+	isDue := !last.defers(string(credentials), maxRetryDelay, time.Now()) || e.hasGainedRoom(last)
+	if !stored && isDue && e.admit(image) == nil {
 		e.start(pullKey{Key(image), string(credentials)}, false)
 	}
 }
@@ -178,6 +194,10 @@ func (e *Engine) start(k pullKey, awaited bool) *pull {
 
 // finish records the result of a pull.
 func (e *Engine) finish(k pullKey, p *pull) {
+	var room int64
+	if errors.Is(p.err, diskspace.ErrNoSpace) {
+		room = e.room()
+	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	delete(e.pulls, k)
@@ -199,7 +219,9 @@ func (e *Engine) finish(k pullKey, p *pull) {
 		if e.failures[key].err == nil {
 			e.config.Log.Warn("cannot pull image", "image", key, "error", p.err)
 		}
-		e.failures[key] = e.failures[key].next(p.err, k.credentials, time.Now())
+		f := e.failures[key].next(p.err, k.credentials, time.Now())
+		f.room = max(f.room, room)
+		e.failures[key] = f
 	}
 }
 

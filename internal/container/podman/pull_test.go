@@ -46,7 +46,7 @@ func TestStartRepeatsOnlyACheapFailureAtOnce(t *testing.T) {
 	image := sup.Image("localhost/web@sha256:" + strings.Repeat("a", 64))
 	for cause, wantRepeat := range map[error]bool{diskspace.ErrNoSpace: false, errRateLimited: false, errors.New("refused"): true} {
 		e.mu.Lock()
-		e.failures[image] = failure{}.next(cause, "", time.Now())
+		e.failures[image] = failure{room: 1 << 60}.next(cause, "", time.Now())
 		e.mu.Unlock()
 		if _, err := e.PullForStart(t.Context(), image, nil); errors.Is(err, cause) == wantRepeat {
 			t.Errorf("after %q, PullForStart = %v; want a new attempt: %t", cause, err, wantRepeat)
@@ -54,6 +54,40 @@ func TestStartRepeatsOnlyACheapFailureAtOnce(t *testing.T) {
 		if _, err := e.Pull(t.Context(), image, nil); errors.Is(err, cause) {
 			t.Errorf("after %q, the pull of a request was not attempted", cause)
 		}
+	}
+}
+
+func TestEarlyAttemptsDoNotLengthenTheDelay(t *testing.T) {
+	var last failure
+	for second := range int64(30) {
+		last = last.next(errors.New("refused"), "", time.Unix(second, 0))
+	}
+	if last.delay != retryDelay {
+		t.Errorf("after 30 s of failed starts, the delay is %s, want %s", last.delay, retryDelay)
+	}
+}
+
+func TestPullIsRepeatedOnceTheDiskHasMoreRoom(t *testing.T) {
+	t.Setenv("PATH", t.TempDir()) // every pull fails without podman
+	e := New(Config{DataDir: t.TempDir(), Log: hclog.NewNullLogger()})
+	defer e.Close()
+	dir := t.TempDir()
+	e.storage = func() storageDirs { return storageDirs{images: dir, temp: dir} }
+	image := sup.Image("localhost/web@sha256:" + strings.Repeat("a", 64))
+	e.finish(pullKey{image: image}, &pull{err: diskspace.ErrNoSpace})
+	if _, err := e.PullForStart(t.Context(), image, nil); !errors.Is(err, diskspace.ErrNoSpace) {
+		t.Errorf("with the same free space, PullForStart = %v, want the last failure", err)
+	}
+	e.mu.Lock()
+	last := e.failures[image]
+	last.room /= 2
+	e.failures[image] = last
+	e.mu.Unlock()
+	if err := e.Check(image); errors.Is(err, diskspace.ErrNoSpace) {
+		t.Errorf("with twice the free space, Check = %v", err)
+	}
+	if _, err := e.PullForStart(t.Context(), image, nil); errors.Is(err, diskspace.ErrNoSpace) {
+		t.Errorf("with twice the free space, PullForStart = %v, want a new attempt", err)
 	}
 }
 

@@ -60,6 +60,14 @@ func (e *Engine) pullWithinReserve(
 	return id, err
 }
 
+// room returns the free space of the fuller of the disks to which a pull writes.
+func (e *Engine) room() int64 {
+	dirs := e.storage()
+	images, _ := diskspace.Measure(dirs.images) // a disk that cannot be measured gains no room
+	temp, _ := diskspace.Measure(dirs.temp)
+	return min(images.Free, temp.Free)
+}
+
 // makeRoom removes the unneeded images without a grace period, for a pull that has run out of space. It reports
 // whether any were removed since that pull began.
 func (e *Engine) makeRoom(ctx context.Context, p *pull) bool {
