@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"sync"
 	"syscall"
@@ -19,6 +20,8 @@ const (
 	Reserve = 1 << 30
 	// reservedInodes is the same for inodes, which snapshots need.
 	reservedInodes = 1024
+	// A disk with less than this counts as full. It suffices for some entries of the Raft log and a small snapshot.
+	leastFree, leastFreeInodes = 1 << 20, 4
 	// watchInterval is how often Watch measures. The fastest disks take longer to fill the Reserve.
 	watchInterval = 10 * time.Millisecond
 )
@@ -31,6 +34,7 @@ var ErrNoSpace = errors.New("not enough disk space")
 type Usage struct {
 	Free, Total        int64
 	FreeInodes, Inodes int64 // zero if the file system allocates them on demand
+	RootFree           int64 // like Free, with the blocks that only root may use
 }
 
 // Measure returns the usage of the file system that holds dir, or that will when dir is created.
@@ -64,6 +68,21 @@ func CheckUrgent(dir string, size int64) error { return check(dir, size, 2) }
 // CheckStart is like Check for the files without which an assigned child cannot start. Logs may have
 // taken their half of the reserve by then, so it leaves only an eighth.
 func CheckStart(dir string, size int64) error { return check(dir, size, 8) }
+
+// IsFull reports whether this process has next to no space or inodes left in dir. It ignores the reserve, which
+// is kept for the Raft log.
+func IsFull(dir string) bool {
+	u, err := Measure(dir)
+	return err == nil && u.isFull(os.Geteuid() == 0)
+}
+
+func (u Usage) isFull(asRoot bool) bool {
+	free := u.Free
+	if asRoot {
+		free = u.RootFree
+	}
+	return u.Total > 0 && free < min(leastFree, u.Total/100) || u.Inodes > 0 && u.FreeInodes < leastFreeInodes
+}
 
 // IsShort reports whether less than twice the reserve is free, so that caches should make room.
 func IsShort(dir string) bool {

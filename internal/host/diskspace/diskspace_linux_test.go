@@ -21,6 +21,25 @@ func TestUrgentWritesMayTakeHalfOfTheReserve(t *testing.T) {
 	}
 }
 
+func TestDiskIsNotFullWithinItsReserve(t *testing.T) {
+	const total = 100 << 30
+	for _, c := range []struct {
+		usage        Usage
+		asRoot, want bool
+	}{
+		{Usage{Total: total, Free: 50 << 20}, false, false},
+		{Usage{Total: total, Free: 4 << 10}, false, true},
+		{Usage{Total: total, RootFree: 2 << 30}, true, false},
+		{Usage{Total: total, RootFree: 2 << 30}, false, true},
+		{Usage{Total: total, Free: 50 << 30, Inodes: 1 << 20}, false, true},
+		{Usage{}, false, false},
+	} {
+		if got := c.usage.isFull(c.asRoot); got != c.want {
+			t.Errorf("%+v.isFull(%t) = %t, want %t", c.usage, c.asRoot, got, c.want)
+		}
+	}
+}
+
 func TestInodesAreReserved(t *testing.T) {
 	dir := machine.MountTmpfs(t, t.TempDir(), "size=1m,nr_inodes=50")
 	for i := 0; Check(dir, 0) == nil; i++ {
