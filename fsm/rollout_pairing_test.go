@@ -178,6 +178,24 @@ func TestPeersKeepTheirMajority(t *testing.T) {
 	}
 }
 
+func TestDrainSaysThatAPeerIsDown(t *testing.T) {
+	p := newPlayer(t, format.Version)
+	p.run("nodes n1 n2 n3")
+	p.ask(Command{ApplyManifest: &ApplyManifest{Spec: shortManifest(t, members("store", ""))}})
+	m1 := p.s.Child(key(appName, "m1"))
+	data := Volume{Key: m1.Key, Node: m1.Node, Copy: "1"}
+	p.apply(Command{OpenVolumes: &OpenVolumes{User: m1.Key, Inc: m1.Inc, Volumes: []Volume{data}}})
+	advisesToWait := func() bool {
+		return slices.ContainsFunc(p.s.Staying(m1.Node, 10), func(s sup.Staying) bool {
+			return s.Child == "m1" && strings.Contains(s.Reason, "keep the node up, because m3 is stopped")
+		})
+	}
+	p.run("finish | drain " + string(m1.Node) + " | finish")
+	p.want("advice while all peers serve", advisesToWait(), "false")
+	p.run("halt app/m3 | finish")
+	p.want("advice while m3 is stopped", advisesToWait(), "true")
+}
+
 func TestMaxPerNodeKeepsNoChildFromItsVolume(t *testing.T) {
 	p := newPlayer(t, format.Version)
 	p.run("nodes n1")
