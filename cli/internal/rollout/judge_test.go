@@ -2,6 +2,8 @@ package rollout
 
 import (
 	"encoding/json"
+	"errors"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -229,5 +231,13 @@ func TestRetryWaitsOnlyForAChildWithShortRuns(t *testing.T) {
 		if got := hasOnlyShortRuns(exit, c.watch); got != c.want {
 			t.Errorf("a run of %s with --watch %s: got %v", c.longest, c.watch, got)
 		}
+	}
+}
+
+func TestWatchThatLosesTheClusterIsNoSuccess(t *testing.T) {
+	w := newWindow(session.Local(session.IO{Err: io.Discard}, nil), time.Second)
+	w.giveUpReading("shop", errors.New("connection refused"))
+	if err := w.watch(t.Context()); exitStatus(err) != session.ExitPending {
+		t.Errorf("watch() = %v with status %d, want %d", err, exitStatus(err), session.ExitPending)
 	}
 }

@@ -158,6 +158,9 @@ func (w *window) report(ctx context.Context) error {
 		printExits(ctx, w.sess, g)
 		all = append(all, cmp.Or(g.failure(), g.unfinished()))
 	}
+	if w.unreadable && ctx.Err() == nil { // the new version may be what has taken the node down
+		all = append(all, errors.New("the children have started, but it is not known whether they stay up; see supnode status"))
+	}
 	err := errors.Join(all...)
 	if err != nil && !w.hasFailed() {
 		return session.WithStatus(err, session.ExitPending)
