@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -50,6 +51,16 @@ func disconnectOrResume(g *scenario, c *Child) *Command {
 		return resume
 	}
 	return &Command{NodeDown: &NodeDown{Node: c.Node, Session: c.Session, Proven: g.oneIn(5)}}
+}
+
+// risksReleasedFault reports whether x would disconnect a command that has replaced a sub-supervisor, at a cluster
+// version at which a cancellation then corrupts the state (S55). Apply has to reproduce that fault.
+func (g *scenario) risksReleasedFault(x *Command) bool {
+	if g.s.has(feature.SubtreeReverts) || x.NodeDown == nil && x.Bump == nil {
+		return false
+	}
+	replacesSubtree := func(c *Child) bool { return c.Swap != nil && c.Swap.Old.Supervisor != nil }
+	return len(g.slots(func(c *Child) bool { return c.SurvivesDisconnect() && replacesSubtree(c) })) > 0
 }
 
 // keepSlotsNeedEvidence checks that the state forgets a keep command only on evidence of its exit

@@ -66,6 +66,7 @@ func stateLasts(g *scenario, e Entry) func(Applied) {
 	for _, k := range slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(arguments)) {
 		deletable[k] = g.isDeletionAllowed(t, k, e)
 		c := g.s.Child(k)
+		// A key finishes, or its first start with those arguments fails (saved-state.md, What deletes state).
 		finishing[k] = c != nil && (g.mayEndForGood(c, e) || c.NewArgs) || g.mayFailFirstStart(c, e)
 	}
 	retained := slices.Collect(t.removed.keys())
@@ -76,8 +77,12 @@ func stateLasts(g *scenario, e Entry) func(Applied) {
 		}
 		g.cover(mark, g.firstVersion == int(feature.LastingState)-1)
 	}
-	return func(Applied) {
+	return func(applied Applied) {
 		after, argumentsAfter := savedStates(g.s), keysWithArguments(g.s)
+		for k := range deletable {
+			hasLastExited := k.Child.IsGenerated() && g.s.Child(k) == nil
+			deletable[k] = deletable[k] || hasLastExited || isWrittenOrPurged(k, e, applied)
+		}
 		for k, was := range before {
 			exempt := deletable[k] || g.provisional[k] // a failed first start leaves nothing new behind (S31)
 			isLost := func(kept *Kept) bool { return !containsState(after[k], kept) && !g.isSuperseded(retained, kept, was) }
@@ -120,12 +125,15 @@ func retainedFor(s *State, k sup.Key, behavior string) *Kept {
 	return nil
 }
 
-// isDeletionAllowed reports whether e writes the state at k, or has one of the listed reasons to delete it.
+// isWrittenOrPurged reports whether an accepted command of e has written the state at k, or purged its tree.
+func isWrittenOrPurged(k sup.Key, e Entry, applied Applied) bool {
+	return slices.ContainsFunc(acceptedCommands(e, applied), func(c Command) bool {
+		return c.Checkpoint != nil && c.Checkpoint.Key == k || c.PurgeSupervisor != nil && within(k.Supervisor, c.PurgeSupervisor.Name)
+	})
+}
+
+// isDeletionAllowed reports whether a termination or the exit of a temporary child may delete the state at k in e.
 func (g *scenario) isDeletionAllowed(t *tree, k sup.Key, e Entry) bool {
-	writesOrPurges := func(c Command) bool { return c.Checkpoint != nil && c.Checkpoint.Key == k || c.PurgeSupervisor != nil }
-	if slices.ContainsFunc(e.Commands, writesOrPurges) || k.Child.IsGenerated() {
-		return true
-	}
 	if g.firstVersion < int(feature.LastingState) && t.Stopped != nil && !t.continues() && g.s.Supervisor(appName).Op != nil {
 		return true // Not judged: a Start that may have been accepted before the upgrade.
 	}

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -40,7 +41,7 @@ func messagesSurvive(g *scenario, e Entry) func(Applied) {
 		for _, m := range before {
 			removes := func(c Command) bool {
 				k := c.Checkpoint
-				receivable := g.s.Child(m.Send.To) != nil && !g.s.Child(m.Send.To).IsSupervisor() && len(e.Commands) == 1 && g.s.has(feature.SavedState)
+				receivable := g.canReceive(m.Send.To) && len(e.Commands) == 1 && g.s.has(feature.SavedState)
 				purges := c.PurgeSupervisor != nil && within(m.From.Supervisor, c.PurgeSupervisor.Name) && !receivable
 				return purges || k != nil && (k.Key == m.From && k.Cancel == m.Send.Name ||
 					k.Key == m.Send.To && k.Handled != nil && *k.Handled == Handled{From: m.From, Name: m.Send.Name})
@@ -62,6 +63,22 @@ func messagesSurvive(g *scenario, e Entry) func(Applied) {
 			}
 		}
 	}
+}
+
+// canReceive reports whether the worker k exists, is retained, or is declared by a running or stopped supervisor.
+func (g *scenario) canReceive(k sup.Key) bool {
+	if c := g.s.Child(k); c != nil {
+		return !c.IsSupervisor()
+	}
+	t := cmp.Or(g.s.trees.Get(TopLevel(k.Supervisor)), &tree{})
+	if slices.ContainsFunc(slices.Collect(t.removed.keys()), func(d *detachedCheckpoint) bool { return d.Key == k }) {
+		return true
+	}
+	if t.manifest() == nil {
+		return false
+	}
+	spec := specsOnPath(t.manifest(), k)[0]
+	return spec != nil && spec.Supervisor == nil
 }
 
 var _ = addFeature(combinedFeature{invariant: onlyMessagesDelaySubtrees})

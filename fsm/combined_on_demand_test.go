@@ -86,8 +86,7 @@ func keysAreIsolated(g *scenario, e Entry) func(Applied) {
 			return true
 		}
 		child := g.s.Child(c.Report.Key)
-		// A significant child may shut its supervisor down (S38).
-		return child == nil || !isKey(child) || child.Spec.Significant || g.s.Supervisor(appName).stopping()
+		return child == nil || !isKey(child) || g.s.Supervisor(appName).stopping()
 	})
 	return func(Applied) {
 		if waitsForKey() {

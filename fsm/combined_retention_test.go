@@ -62,8 +62,8 @@ func (g *scenario) startKeepingData() *Command {
 	return nil
 }
 
-// checkpointsSurvive checks that the checkpoint of a declared child disappears only for one of the
-// reasons in docs/internals/saved-state.md, and that a worker is never placed without its stored checkpoint.
+// checkpointsSurvive checks that the checkpoint of a declared child disappears only for a reason that cluster versions
+// before 12 allow (see stateLasts), and that a worker is never placed without its stored checkpoint.
 func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
 	g.trackTerminations(e)
 	t := g.s.trees.Get(appName)

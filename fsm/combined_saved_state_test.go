@@ -143,9 +143,9 @@ const (
 	lostInFormat7     = "a key lost its state with its supervisor"
 )
 
-// savedStateSurvives checks that a checkpoint or an alarm changes only through a write, or for a reason
-// in docs/internals/saved-state.md. It also checks that keys with state return. checkpointsSurvive is
-// stricter about declared children, and messagesSurvive covers messages.
+// savedStateSurvives checks that a checkpoint or an alarm changes only through a write, or for a reason that
+// cluster versions before 12 allow; from then on, stateLasts allows fewer. It also checks that keys with state
+// return. checkpointsSurvive is stricter about declared children, and messagesSurvive covers messages.
 func savedStateSurvives(g *scenario, e Entry) func(Applied) {
 	t := g.s.trees.Get(appName)
 	if t == nil {
@@ -231,14 +231,14 @@ func (g *scenario) checkKeysHaveReturned() {
 	}
 	for d := range t.detached.All() {
 		if g.leftovers[d.Key] {
-			continue // its first start failed during an apply, which defers the deletion (saved-state.md)
+			continue // its first start failed during an apply (saved-state.md, What deletes state)
 		}
 		if isKey(&Child{Key: d.Key}) && d.Kept != nil && (!d.Kept.NoState || d.Kept.Alarms != nil) && template(d.Key.Supervisor) != nil {
 			g.Fatalf("the checkpoint of the key %s is still detached, want the key to have returned", d.Key)
 		}
 	}
-	// A Start that is under way or being undone leaves retained keys alone (saved-state.md).
-	if t.Stopped != nil && !t.continues() {
+	// Not judged: a Start that may have been accepted before the upgrade, and leaves retained keys alone.
+	if g.firstVersion < int(feature.LastingState) && t.Stopped != nil && !t.continues() {
 		return
 	}
 	for d := range t.removed.keys() {

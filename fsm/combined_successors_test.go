@@ -29,7 +29,7 @@ func (g *scenario) reshapeApp() *Command {
 // deploy is a rolling update in progress.
 type deploy struct {
 	id      uint64
-	removed []*Child                         // the permanent children that ran when it began, and that its manifest omits
+	removed []*Child                         // the children that ran when it began, and that its manifest omits
 	next    []sup.ChildSpec                  // its manifest
 	before  map[sup.Key]bool                 // the children that existed when it began
 	specs   map[sup.ChildID][]*sup.ChildSpec // of the earlier children, by manifest ID
@@ -54,11 +54,11 @@ func deploysKeepAVersion(g *scenario, e Entry) func(Applied) {
 		before[i] = new(*c)
 		before[i].Spec = g.s.specWithNames(c)
 	}
-	return func(Applied) {
+	return func(applied Applied) {
 		for sv := range g.s.supervisors.All() {
 			n, rec := sv.record.Name, sv.record
 			if d := g.deploys[n]; d != nil {
-				d.forgetTerminated(e)
+				d.forgetTerminated(acceptedCommands(e, applied), before)
 				d.completed = d.completed || slices.ContainsFunc(e.Commands, func(c Command) bool {
 					return c.Report != nil && c.Report.Key.Supervisor == n && c.Report.Reason.Clean()
 				})
@@ -70,7 +70,8 @@ func deploysKeepAVersion(g *scenario, e Entry) func(Applied) {
 					continue
 				}
 				delete(g.deploys, n)
-				// A stopping supervisor has no children to judge.
+				// A stopping supervisor has no children to judge. Not judged: the state before a queued operation that
+				// has begun in the same entry.
 				if rec.Rollout != nil && rec.Rollout.ID == d.id && rec.Status == sup.StatusRunning && rec.Op == nil {
 					d.checkOutcome(g, sv)
 				}
@@ -94,7 +95,8 @@ func newDeploy(sv *supervisor, before []*Child) *deploy {
 			d.specs[c.Spec.ManifestID()] = append(d.specs[c.Spec.ManifestID()], c.Spec)
 		}
 		now := sv.children.Get(c.Key.Child)
-		isService := c.Phase == Running && c.Spec.Restart == sup.Permanent && !c.Spec.PerNode && !c.Spec.OneOff && !c.OnDemand
+		// Pairing leaves out the others (S49).
+		isService := c.Phase == Running && c.Schedule == nil && !c.Spec.PerNode && !c.Spec.OneOff && !c.OnDemand
 		if c.Key.Supervisor == sv.record.Name && isService && now != nil && now.Step != nil && !sv.nextDeclares(c.Key.Child) {
 			d.removed = append(d.removed, c)
 		}
@@ -102,14 +104,20 @@ func newDeploy(sv *supervisor, before []*Child) *deploy {
 	return d
 }
 
-// forgetTerminated leaves out the children that a request has removed (live-change.md, Concurrent operations). Its
-// target may be the heir of any of them.
-func (d *deploy) forgetTerminated(e Entry) {
-	terminates := func(c Command) bool {
-		return c.TerminateChild != nil || c.StopSupervisor != nil || c.Checkpoint != nil && c.Checkpoint.Delete
-	}
-	if slices.ContainsFunc(e.Commands, terminates) {
-		d.removed = nil
+// forgetTerminated leaves out the children that a request has removed, and those whose possible heir it has
+// removed (live-change.md, Concurrent operations).
+func (d *deploy) forgetTerminated(commands []Command, children []*Child) {
+	for _, target := range children {
+		terminates := func(c Command) bool {
+			return c.TerminateChild != nil && c.TerminateChild.Key == target.Key ||
+				c.StopSupervisor != nil && c.StopSupervisor.Name == target.Key.Supervisor.Sub(target.Key.Child) ||
+				c.Checkpoint != nil && c.Checkpoint.Delete && c.Checkpoint.Key == target.Key
+		}
+		if slices.ContainsFunc(commands, terminates) {
+			d.removed = slices.DeleteFunc(d.removed, func(old *Child) bool {
+				return old.Key.Supervisor == target.Key.Supervisor && areRelated(old.Spec, target.Spec)
+			})
+		}
 	}
 }
 
@@ -122,7 +130,8 @@ func (d *deploy) checkSingletons(g *scenario, sv *supervisor) {
 		}
 		for c := range sv.children.All() {
 			isHeir := c.Swap != nil || c.Step != nil && c.Step.Previous != nil
-			isUnpaired := !d.before[c.Key] && !isHeir && c.Spec.ReplicaOf == "" && c.inStep(stepActive)
+			growsSet := d.specs[c.Spec.ManifestID()] != nil // such a set has no other partner (live-change.md, Pairing)
+			isUnpaired := !d.before[c.Key] && !isHeir && !growsSet && c.inStep(stepActive)
 			if isUnpaired && c.Phase != Unplaced {
 				g.Fatalf("%s has started, although the removed %s has not stopped", c.Key, old.Key)
 			}
@@ -143,12 +152,13 @@ func (d *deploy) checkOutcome(g *scenario, sv *supervisor) {
 		return
 	}
 	for _, old := range d.removed {
-		survives := slices.ContainsFunc(d.next, func(next sup.ChildSpec) bool { // a successor may be removed when it exits
+		mayHaveEnded := func(c sup.ChildSpec) bool { // the child or a successor may be removed when it exits
 			if sv.record.hasTemplate() {
-				return next.Restart == sup.Temporary || next.Restart == sup.Transient && d.completed // supervision.md, simple_one_for_one
+				return c.Restart == sup.Temporary || c.Restart == sup.Transient && d.completed // S34
 			}
-			return next.Restart == sup.Temporary && areRelated(old.Spec, &next) // S3
-		})
+			return c.Restart == sup.Temporary && areRelated(old.Spec, &c) // S3
+		}
+		survives := mayHaveEnded(*old.Spec) || slices.ContainsFunc(d.next, mayHaveEnded)
 		for c := range sv.children.All() {
 			isChanged := !d.before[c.Key] || len(claimsOf(appName, c.Spec)) > 0
 			survives = survives || c.Key == old.Key || isChanged && areRelated(old.Spec, c.Spec)

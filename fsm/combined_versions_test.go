@@ -160,7 +160,7 @@ func setsScale(g *scenario) {
 		}
 		switch {
 		case p == nil:
-		case g.edited && (set.Supervisor != appName || strings.Contains(p.Detail, "which is not in the manifest")):
+		case g.edited && strings.Contains(p.Detail, "which is not in the manifest"):
 			// The set's supervisor, or a child that the scale would remove, was added manually (live-change.md, Limits).
 		case p.Code == sup.CodeDuplicateChild && strings.HasPrefix(string(p.Child), string(set.Child)+"."):
 			// Another child has the ID of a new replica, and IDs are unique (S31).
@@ -217,6 +217,9 @@ func mixedMatchesSpecs(g *scenario) {
 	last := g.s.LastRevision(appName)
 	if last == nil {
 		return
+	}
+	if _, err := last.Collapsed(); err != nil {
+		return // a rollback cannot make its replicas equal (live-change.md, Failure and cancellation)
 	}
 	current, _ := g.s.Manifest(appName, 0)
 	if _, err := current.Collapsed(); err != nil && !info.MixedVersions {

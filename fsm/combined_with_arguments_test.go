@@ -23,10 +23,11 @@ func storedArgsCauseNoCrash(g *scenario, e Entry) func(Applied) {
 		return nil
 	}
 	before := g.s.Supervisor(e.Commands[0].Report.Key.Supervisor)
-	if c := g.s.Child(e.Commands[0].Report.Key); c == nil || c.Phase == Running { // S18 concerns only starts
+	c := g.s.Child(e.Commands[0].Report.Key)
+	if c == nil || c.Phase == Running { // S18 concerns only starts
 		return nil
 	}
-	if before.Spec.Compose { // the failed first start of a service is handled like a crash (S12a)
+	if before.Spec.Compose && !c.Started() { // the failed first start of a service is handled like a crash (S12a)
 		return nil
 	}
 	return func(Applied) {

@@ -21,7 +21,10 @@ func (s *State) mixedVersions(sv *supervisor) bool {
 	case rec.applying() && rec.Op.Scaled == nil, rec.starting() && t.startMode() != startResume: // it is too early to tell
 		return false
 	}
-	last, _ := t.manifest().Collapsed() // the replicas in a revision are equal
+	last, err := t.manifest().Collapsed()
+	if err != nil { // it was reconstructed from replicas that differed
+		return true
+	}
 	current := *rec.Spec
 	for c := range sv.children.All() {
 		if c.isListed() {
