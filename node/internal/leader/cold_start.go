@@ -22,9 +22,11 @@ type coldStart struct {
 const minRetired = int64(time.Minute)
 
 // isRetired reports whether a node had gone long before the outage, so that a cold start does not expect it.
-func (m *Machine) isRetired(n *fsm.Node) bool {
-	lost := lostAt(n)
-	return lost != 0 && !n.Shutdown && m.cold.lastEntry-lost > max(minRetired, lostTogether*m.st.Lease().TTL)
+func (m *Machine) isRetired(n *fsm.Node) bool { return !n.Shutdown && m.precedesOutage(lostAt(n)) }
+
+// precedesOutage reports whether a loss, as given by lostAt, was long before the outage.
+func (m *Machine) precedesOutage(lost int64) bool {
+	return lost != 0 && m.cold.lastEntry-lost > max(minRetired, lostTogether*m.st.Lease().TTL)
 }
 
 func newColdStart(cfg Config, st *fsm.State) coldStart {

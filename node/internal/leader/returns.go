@@ -33,7 +33,8 @@ func lostAt(n *fsm.Node) int64 {
 // noteReturn records that a node has registered again. lost is its lostAt from before that.
 func (m *Machine) noteReturn(n *fsm.Node, lost int64) {
 	r, ttl := &m.returns, m.st.Lease().TTL
-	if m.recovering() || n.Drained {
+	isColdStart := m.recovering() && !m.precedesOutage(lost) // which does not wait for nodes that had gone earlier
+	if isColdStart || n.Drained {
 		return
 	}
 	if r.isActive(m.now) {

@@ -180,3 +180,18 @@ func TestUpdateIsNotRevertedWhileItsNodeIsAwaited(t *testing.T) {
 		})
 	}
 }
+
+// The agents lose their power, and the server runs on a battery for some minutes. Then all of them boot.
+func TestS59aAppliesToNodesThatAColdStartDoesNotAwait(t *testing.T) {
+	w := commanders(t)
+	w.startSet(6, sup.SpreadReplicas)
+	w.lose("n1", "n2", "n3")
+	w.run(300 * second)
+	w.lead(func(c *Config) { c.Servers = []sup.NodeName{"server"} })
+	w.m.cold.lastEntry = w.st.Node("n3").Since + 300*second // the entry of lead has no wall time
+	w.join("server")
+	for _, n := range []sup.NodeName{"n1", "n2", "n3"} {
+		w.join(n, "exec")
+	}
+	w.wantReplicas(replicas{"n1": 2, "n2": 2, "n3": 2})
+}
