@@ -1,8 +1,10 @@
 package localpeer
 
 import (
+	"errors"
 	"net"
 	"runtime"
+	"syscall"
 	"testing"
 
 	"github.com/supnode/supnode/test/expect"
@@ -68,4 +70,24 @@ func TestPeersAreKnownByTheirUsers(t *testing.T) {
 	expect.NoError(t, err)
 	defer l.Close()
 	expect.Error(t, CheckListener(l.Addr().(*net.TCPAddr)), "user 4242")
+}
+
+func TestClientThatIsBoundToTheLoopbackInterface(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	dialer := net.Dialer{Control: func(_, _ string, socket syscall.RawConn) (err error) {
+		controlErr := socket.Control(func(fd uintptr) { err = syscall.BindToDevice(int(fd), "lo") })
+		return errors.Join(controlErr, err)
+	}}
+	client, err := dialer.Dial("tcp", listener.Addr().String())
+	if err != nil {
+		t.Skipf("cannot bind a socket to an interface: %v", err)
+	}
+	defer client.Close()
+	if err := CheckClient(listener.Addr(), client.LocalAddr()); err != nil {
+		t.Errorf("CheckClient of this process's own socket = %v, want nil", err)
+	}
 }

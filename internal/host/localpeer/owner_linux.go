@@ -47,8 +47,12 @@ func listenerOwner(at netip.AddrPort) (uint32, error) {
 	return s.UID, err
 }
 
+// loopbackIndex is that of lo in every network namespace. A query with it also finds the sockets that are bound
+// to lo, such as that of curl --interface lo.
+const loopbackIndex = 1
+
 func find(local, remote netip.AddrPort) (inetdiag.Socket, error) {
-	found, err := inetdiag.Query(0, inetdiag.Established, local, remote, 0)
+	found, err := inetdiag.Query(0, inetdiag.Established, local, remote, loopbackIndex)
 	switch {
 	case err != nil && !errors.Is(err, unix.ENOENT):
 		return inetdiag.Socket{}, fmt.Errorf("the peer's user is unknown: %w", err)
