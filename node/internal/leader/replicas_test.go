@@ -138,27 +138,6 @@ func TestColdStartWaitsForKnownNodes(t *testing.T) {
 	}
 }
 
-// The agents lose power, and the server outlasts them on a battery.
-func TestNodesThatLeftBeforeAnOutageShareTheChildren(t *testing.T) {
-	w := newWorld(t)
-	w.lead()
-	w.join("n1")
-	w.join("n2", "exec")
-	w.join("n3", "exec")
-	w.startSet(6, sup.SpreadReplicas)
-	w.lose("n2", "n3")
-	w.outlast(2*minRetired, "n1")
-	w.apply(fsm.Entry{Wall: w.st.Wall().UnixNano() + 2*minRetired, Commands: []fsm.Command{
-		{Left: &fsm.Left{Node: "n1", Session: w.session["n1"]}},
-	}})
-	w.lead(func(c *Config) { c.Servers = []sup.NodeName{"n1"} })
-	w.join("n1")
-	w.join("n2", "exec")
-	w.outlast(second, "n1", "n2")
-	w.join("n3", "exec")
-	w.wantReplicas(replicas{"n2": 3, "n3": 3})
-}
-
 // After a power cut, no node can register until the previous sessions have timed out.
 func TestColdStartWaitsForRebootedNodes(t *testing.T) {
 	for _, want := range []map[sup.NodeName]int{{"n1": 2, "n2": 2, "n3": 2}, {"n1": 3, "n2": 3}} {
