@@ -67,7 +67,7 @@ func stateLasts(g *scenario, e Entry) func(Applied) {
 		deletable[k] = g.isDeletionAllowed(t, k, e)
 		c := g.s.Child(k)
 		// A key finishes, or its first start with those arguments fails (saved-state.md, What deletes state).
-		finishing[k] = c != nil && (g.mayEndForGood(c, e) || c.NewArgs) || g.mayFailFirstStart(c, e)
+		finishing[k] = c != nil && (g.mayEndForGood(c, e) || c.NewArgs) || g.mayFailFirstStart(c, e) || g.hasFinishedInStart(k)
 	}
 	retained := slices.Collect(t.removed.keys())
 	inFirstStart, enforced := g.pathsInFirstStart(), g.s.has(feature.LastingState)
@@ -137,6 +137,9 @@ func (g *scenario) isDeletionAllowed(t *tree, k sup.Key, e Entry) bool {
 	if g.firstVersion < int(feature.LastingState) && t.Stopped != nil && !t.continues() && g.s.Supervisor(appName).Op != nil {
 		return true // Not judged: a Start that may have been accepted before the upgrade.
 	}
+	if g.undoesEarlierRerun(t, k) {
+		return true // Not judged: what began in an earlier format.
+	}
 	if g.s.Supervisor(appName).stopping() && !t.Retains {
 		return true // Not judged: a stop that began before version 3, which retains nothing.
 	}
@@ -163,6 +166,21 @@ func (g *scenario) isDeletionAllowed(t *tree, k sup.Key, e Entry) bool {
 		}
 	}
 	return false
+}
+
+// hasFinishedInStart reports whether the key k has finished during the app's start, which holds on to the key's
+// former record in case it fails.
+func (g *scenario) hasFinishedInStart(k sup.Key) bool {
+	rec := g.s.Supervisor(appName)
+	return rec.starting() && g.s.Child(k) == nil && slices.ContainsFunc(rec.Ended, func(c *Child) bool {
+		return c.Key == k && (c.Spec.Restart == sup.Temporary || c.Spec.Restart == sup.Transient && c.LastExit.Reason.Clean())
+	})
+}
+
+// undoesEarlierRerun reports whether the failed start of a batch that had completed is about to restore the former
+// checkpoint of k. Only cluster versions before 12 run such a batch from the beginning.
+func (g *scenario) undoesEarlierRerun(t *tree, k sup.Key) bool {
+	return g.firstVersion < int(feature.LastingState) && t.Completed && t.shelved.Get(k) != nil && g.s.Supervisor(appName).stopping()
 }
 
 // pathsInFirstStart returns the children that a failed start would remove with their subtrees. The empty key

@@ -194,6 +194,11 @@ func (g *scenario) trackLeftovers(t *tree, e Entry) (update func()) {
 		starting = g.slots(func(c *Child) bool {
 			return g.s.Supervisor(c.Key.Supervisor).hasTemplate() && g.mayFailFirstStart(c, e)
 		})
+		for _, c := range e.Commands {
+			if c.Activate != nil && g.s.Child(c.Activate.Key) == nil { // the new key may fail at once
+				starting = append(starting, &Child{Key: c.Activate.Key})
+			}
+		}
 	}
 	return func() {
 		for _, c := range starting {
@@ -255,7 +260,7 @@ func (g *scenario) mayBeDeleted(t *tree, k sup.Key, e Entry) bool {
 		return c.Checkpoint != nil && c.Checkpoint.Key == k || c.PurgeSupervisor != nil || c.StartSupervisor != nil && !c.StartSupervisor.KeepData
 	}
 	unfinished := rec.starting() || rec.stopping() && rec.Op.Problem != nil
-	if slices.ContainsFunc(e.Commands, writesOrResets) || unfinished && !t.continues() {
+	if slices.ContainsFunc(e.Commands, writesOrResets) || unfinished && !t.continues() || g.undoesEarlierRerun(t, k) {
 		return true // a write (S60), a purge (S37) or a Start (saved-state.md, What deletes state)
 	}
 	keyed, applied := isKey(&Child{Key: k}), g.appliedManifests(t, e)

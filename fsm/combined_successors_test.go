@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/supnode/supnode/internal/format/feature"
@@ -54,11 +55,11 @@ func deploysKeepAVersion(g *scenario, e Entry) func(Applied) {
 		before[i] = new(*c)
 		before[i].Spec = g.s.specWithNames(c)
 	}
-	return func(applied Applied) {
+	return func(Applied) {
 		for sv := range g.s.supervisors.All() {
 			n, rec := sv.record.Name, sv.record
 			if d := g.deploys[n]; d != nil {
-				d.forgetTerminated(acceptedCommands(e, applied), before)
+				d.forgetTerminated(e.Commands, before)
 				d.completed = d.completed || slices.ContainsFunc(e.Commands, func(c Command) bool {
 					return c.Report != nil && c.Report.Key.Supervisor == n && c.Report.Reason.Clean()
 				})
@@ -105,9 +106,9 @@ func newDeploy(sv *supervisor, before []*Child) *deploy {
 }
 
 // forgetTerminated leaves out the children that a request has removed, and those whose possible heir it has
-// removed (live-change.md, Concurrent operations).
+// removed (live-change.md, Concurrent operations). The request may name a child that has just been replaced.
 func (d *deploy) forgetTerminated(commands []Command, children []*Child) {
-	for _, target := range children {
+	for _, target := range slices.Concat(children, d.removed) {
 		terminates := func(c Command) bool {
 			return c.TerminateChild != nil && c.TerminateChild.Key == target.Key ||
 				c.StopSupervisor != nil && c.StopSupervisor.Name == target.Key.Supervisor.Sub(target.Key.Child) ||
@@ -130,8 +131,7 @@ func (d *deploy) checkSingletons(g *scenario, sv *supervisor) {
 		}
 		for c := range sv.children.All() {
 			isHeir := c.Swap != nil || c.Step != nil && c.Step.Previous != nil
-			growsSet := d.specs[c.Spec.ManifestID()] != nil // such a set has no other partner (live-change.md, Pairing)
-			isUnpaired := !d.before[c.Key] && !isHeir && !growsSet && c.inStep(stepActive)
+			isUnpaired := !d.before[c.Key] && !isHeir && c.inStep(stepActive) && !d.hasPredecessor(c.Spec.ReplicaOf)
 			if isUnpaired && c.Phase != Unplaced {
 				g.Fatalf("%s has started, although the removed %s has not stopped", c.Key, old.Key)
 			}
@@ -143,6 +143,14 @@ func (d *deploy) checkSingletons(g *scenario, sv *supervisor) {
 func (d *deploy) hasSuccessor(id sup.ChildID) bool {
 	return slices.ContainsFunc(d.specs[id], func(old *sup.ChildSpec) bool {
 		return slices.ContainsFunc(d.next, func(next sup.ChildSpec) bool { return areRelated(old, &next) })
+	})
+}
+
+// hasPredecessor reports whether a set of the manifest may have a partner, or existed before.
+func (d *deploy) hasPredecessor(set sup.ChildID) bool {
+	earlier := slices.Concat(slices.Collect(maps.Values(d.specs))...)
+	return set != "" && slices.ContainsFunc(d.next, func(next sup.ChildSpec) bool {
+		return next.ReplicaOf == set && slices.ContainsFunc(earlier, func(old *sup.ChildSpec) bool { return areRelated(old, &next) })
 	})
 }
 
