@@ -172,32 +172,23 @@ func TestScalingLeavesPerNodeMembersUnchanged(t *testing.T) {
 	p.want("after scaling", strings.Join(p.versions("app"), " "), "v2 v1 v0 v0")
 }
 
-func TestPerNodeWarningAppearsExactlyIfOldCopiesDoNotReturn(t *testing.T) {
+func TestOldChildrenReturnIfAPerNodeSetFails(t *testing.T) {
 	const perNode, members = "{'per_node': true}", "web@n1 web@n2 web@n3"
 	for name, c := range map[string]struct {
 		before, after string
 		fails         sup.ChildID
 		left          string // the children after that failure
-		warns         bool
 	}{
-		"a set is updated":           {"web=a" + perNode, "web=b" + perNode, "web@n1", members, false},
-		"a set becomes one child":    {"web=a" + perNode, "web=b", "web", members, false},
-		"a set becomes replicas":     {"web=a" + perNode, "web=b{'count': 2}", "web.1", members, false},
-		"a set is added":             {"db=a", "db=a web=b" + perNode, "web@n1", "db " + members, false},
-		"one child becomes a set":    {"web=a", "web=b" + perNode, "web@n1", members, true},
-		"replicas become a set":      {"web=a{'count': 2}", "web=b" + perNode, "web@n1", members, true},
-		"a set replaces another one": {"old=a" + perNode, "web=b" + perNode, "web@n1", members, true},
-		"a set replaces a child":     {"old=a", "web=b" + perNode, "web@n1", members, true},
+		"a set is updated":           {"web=a" + perNode, "web=b" + perNode, "web@n1", members},
+		"a set becomes one child":    {"web=a" + perNode, "web=b", "web", members},
+		"a set becomes replicas":     {"web=a" + perNode, "web=b{'count': 2}", "web.1", members},
+		"a set is added":             {"db=a", "db=a web=b" + perNode, "web@n1", "db " + members},
+		"one child becomes a set":    {"web=a", "web=b" + perNode, "web@n1", "web"},
+		"replicas become a set":      {"web=a{'count': 2}", "web=b" + perNode, "web@n2", "web.1 web.2"},
+		"a set replaces another one": {"old=a" + perNode, "web=b" + perNode, "web@n1", "old@n1 old@n2 old@n3"},
+		"a set replaces a child":     {"old=a", "web=b" + perNode, "web@n3", "old"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := newPlayer(t, format.Version)
-			p.run("nodes n1 n2 n3")
-			p.ask(Command{ApplyManifest: &ApplyManifest{Spec: shortManifest(t, c.before)}})
-			p.run("finish")
-			warnings := fmt.Sprint(p.s.PlacementWarnings(new(shortManifest(t, c.after))))
-			if strings.Contains(warnings, "do not return") != c.warns {
-				t.Errorf("got the warnings %s; want one of an outage = %t", warnings, c.warns)
-			}
 			playReshape(t, c.before, c.after,
 				fmt.Sprintf("deploy | until %s | initfailed app/%[1]s no | finish | rollout failed | = %s", c.fails, c.left))
 		})

@@ -82,13 +82,13 @@ func (s *State) removedUnits(sv *supervisor, parts map[sup.ChildID]Part) (units 
 	return units
 }
 
-// addedUnits groups the children that an apply adds, except for scheduled ones and the members of per-node sets,
-// which exist only once the manifest is adopted.
+// addedUnits groups the children that an apply adds, except for scheduled ones, and for the members of a
+// per-node set whose ID the supervisor declares already. Those exist only once the manifest is adopted.
 func (sv *supervisor) addedUnits() (units []*unit) {
 	byID := map[sup.ChildID]*unit{}
 	for _, id := range addedChildren(sv.record.Op.Changes) {
 		spec := sv.nextSpec(id)
-		if sv.children.Get(id) != nil || spec.Schedule != nil || spec.PerNode {
+		if sv.children.Get(id) != nil || spec.Schedule != nil || spec.PerNode && sv.declaresEmptySet(spec.ReplicaOf) {
 			continue
 		}
 		u := addToUnit(&units, byID, sv.record.Name, spec)

@@ -98,7 +98,8 @@ func (sv *supervisor) unpairedToUndo() (undo []*Child) {
 		}
 	}
 	for c := range sv.children.All() {
-		if isNew(c) && !c.isDown() && !c.stopsWithoutRestart() {
+		mayRun := !c.isDown() && !c.stopsWithoutRestart()
+		if isNew(c) && (mayRun || c.Spec.PerNode) { // a member that stayed would bring back its whole set
 			undo = append(undo, c)
 		}
 	}
@@ -111,6 +112,7 @@ func (tx *txn) returnParked(sv *supervisor, stopping bool) {
 	if !sv.inRollingUpdate() {
 		return
 	}
+	tx.withdrawEarlySets(sv)
 	undoIsUnfinished := len(sv.unpairedToUndo()) > 0 // a stop or a newer apply does not wait for it
 	for _, c := range sv.parkedChildren() {
 		claims := claimsOf(sv.record.Name, c.Spec)

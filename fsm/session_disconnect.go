@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
@@ -57,9 +58,14 @@ func (tx *txn) disconnect(m *member, why string, crash *sup.Crash) {
 	tx.loseNode(m, why, byFailure, crash)
 	tx.emitForDisconnected(m, sup.EventChildDisconnected)
 	if tx.has(feature.LostMembers) {
-		firstStart := func(c *Child) bool { return c.Spec.PerNode && c.Phase == Placed && !c.Started() && c.Step == nil }
+		firstStart := func(c *Child) bool { return c.Spec.PerNode && c.Phase == Placed && !c.Started() }
 		for _, c := range m.matching(firstStart) {
-			tx.excuseMember(tx.supervisors.Get(c.Key.Supervisor), c)
+			switch sv := tx.supervisors.Get(c.Key.Supervisor); {
+			case c.Step == nil:
+				tx.excuseMember(sv, c)
+			case slices.Contains(sv.record.Op.Unpaired, c.Spec.ReplicaOf):
+				tx.endTurn(sv, tx.excuseMember(sv, c))
+			}
 		}
 	}
 }

@@ -16,7 +16,7 @@ func declaresSet(c sup.ChildSpec) bool { return c.PerNode && c.ReplicaOf == "" }
 
 func isPerNodeSet(e sup.EmptySet) bool { return e.Spec.PerNode }
 
-// perNodeSets yields the declarations that the supervisor adopted last.
+// perNodeSets yields the declarations that the supervisor has adopted.
 func (sv *supervisor) perNodeSets() iter.Seq[*sup.ChildSpec] {
 	return func(yield func(*sup.ChildSpec) bool) {
 		for i := range sv.record.Spec.EmptySets {
@@ -27,9 +27,9 @@ func (sv *supervisor) perNodeSets() iter.Seq[*sup.ChildSpec] {
 	}
 }
 
-// hasPerNodeSet reports whether the supervisor has adopted a per-node set with this ID.
-func (sv *supervisor) hasPerNodeSet(id sup.ChildID) bool {
-	return slices.ContainsFunc(sv.record.Spec.EmptySets, func(e sup.EmptySet) bool { return isPerNodeSet(e) && e.Spec.ID == id })
+// declaresEmptySet reports whether the supervisor has a per-node set, or a set without replicas, with this ID.
+func (sv *supervisor) declaresEmptySet(id sup.ChildID) bool {
+	return slices.ContainsFunc(sv.record.Spec.EmptySets, func(e sup.EmptySet) bool { return e.Spec.ID == id })
 }
 
 // ordinaryChildren counts the children that are not members of per-node sets.

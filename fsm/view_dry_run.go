@@ -71,13 +71,8 @@ func (s *State) AddValues(spec *sup.Spec, changes []sup.Change) {
 }
 
 // PlacementWarnings names the replica sets that local_first would put on one node although
-// several are eligible, the per-node sets without a node, and a new one whose failure would leave no old copy.
+// several are eligible, and the per-node sets without a node.
 func (s *State) PlacementWarnings(spec *sup.Spec) (warnings []string) {
-	if set, removed := s.removedBeforeNewSet(spec); removed != "" {
-		warnings = append(warnings, fmt.Sprintf("the new per_node set %s starts after the old copies of %s are removed, "+
-			"and they do not return if it fails; in that case, run `supnode rollback %s`",
-			spec.Name.Sub(set), spec.Name.Sub(removed), spec.Name))
-	}
 	for m := range levels(spec) {
 		for _, c := range m.Children {
 			if declaresSet(c) && len(s.membersOf(c)) == 0 {
@@ -97,32 +92,6 @@ func (s *State) PlacementWarnings(spec *sup.Spec) (warnings []string) {
 		}
 	}
 	return warnings
-}
-
-// removedBeforeNewSet returns the first per-node set that a manifest adds, and the first running child or set that it
-// removes, or two empty IDs. Members start only once the manifest is adopted, when no removed child can return (S50a).
-func (s *State) removedBeforeNewSet(spec *sup.Spec) (set, removed sup.ChildID) {
-	sv := s.supervisors.Get(spec.Name)
-	if sv == nil {
-		return "", ""
-	}
-	stays := map[sup.ChildID]bool{}
-	for _, c := range spec.Children {
-		isNewSet := declaresSet(c) && c.Schedule == nil && !sv.hasPerNodeSet(c.ID)
-		if isNewSet {
-			set = cmp.Or(set, c.ID)
-		}
-		stays[c.ManifestID()] = !isNewSet
-	}
-	if set == "" {
-		return "", ""
-	}
-	for c := range sv.children.All() {
-		if id := c.Spec.ManifestID(); !stays[id] && c.Phase == Running && c.Schedule == nil && !c.Spec.OneOff {
-			return set, id
-		}
-	}
-	return "", ""
 }
 
 // overflow returns the children of a manifest that max_per_node is certain to leave without a
