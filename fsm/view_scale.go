@@ -56,7 +56,11 @@ func (s *State) withCurrentSubtrees(n sup.Name, m sup.Spec) sup.Spec {
 		if c == nil || !c.isListed() {
 			continue
 		}
-		if sv.record.Partial {
+		switch {
+		case !sv.record.Partial:
+		case s.findUpwards(c, func(x *Child) bool { return x.Spec.ReplicaOf != "" }) != nil:
+			*spec = *c.LatestSpec() // a manifest cannot give names to replicas
+		default:
 			*spec = *s.specWithNames(c)
 		}
 		if c.IsSupervisor() && c.Phase == Running && spec.Supervisor != nil {
