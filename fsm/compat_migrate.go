@@ -96,14 +96,20 @@ func (tx *txn) migrateLastingState() {
 	for t := range tx.trees.All() {
 		tx.editTree(t.Name)
 		tx.retainCheckpoints(t, isLeftOver)
-		for _, d := range t.detached.takeIf(func(d *detachedCheckpoint) bool { return d.Orphan && !isLeftOver(d) }) {
-			awaited := *d
-			awaited.Orphan = false
-			t.detached.put(&awaited)
-		}
+		t.detached.adoptOrphans(func(d *detachedCheckpoint) bool { return !isLeftOver(d) })
+		t.shelved.adoptOrphans(func(*detachedCheckpoint) bool { return true }) // they return if the start fails
 		if tx.Supervisor(t.Name).Status == sup.StatusStopped {
 			tx.exemptKeys(t)
 		}
+	}
+}
+
+// adoptOrphans protects the orphans that match from eviction.
+func (set *checkpointSet) adoptOrphans(match func(*detachedCheckpoint) bool) {
+	for _, d := range set.takeIf(func(d *detachedCheckpoint) bool { return d.Orphan && match(d) }) {
+		adopted := *d
+		adopted.Orphan = false
+		set.put(&adopted)
 	}
 }
 
