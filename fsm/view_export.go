@@ -18,6 +18,9 @@ func (s *State) Export(n sup.Name, number uint64) (sup.Spec, *sup.Problem) {
 	t := s.trees.Get(n)
 	revision := t.manifest()
 	current = Uniform(current, revision)
+	if s.Supervisor(n).hasUnaddedChildren() {
+		s.updateUnaddedNames(&current)
+	}
 	if revision == nil || len(t.Attempted) == 0 && s.has(feature.DerivedVersions) {
 		return current, nil
 	}
@@ -36,6 +39,16 @@ func (s *State) Export(n sup.Name, number uint64) (sup.Spec, *sup.Problem) {
 		return current, nil
 	}
 	return *revision, nil
+}
+
+// updateUnaddedNames gives their current names to the children of m that its start has yet to add.
+func (s *State) updateUnaddedNames(m *sup.Spec) {
+	for i := range m.Children {
+		c := &m.Children[i]
+		if k := (sup.Key{Supervisor: m.Name, Child: c.ID}); s.Child(k) == nil {
+			c.Names, c.Supervisor = s.namesToDeclare(k, c), s.namedSubtree(k, c)
+		}
+	}
 }
 
 // withoutSecondForms returns the collapsed manifest m with one child per ID. An apply that converts
