@@ -159,12 +159,13 @@ func savedStateSurvives(g *scenario, e Entry) func(Applied) {
 		omitted[k] = g.isOmitted(t, k, e)
 	}
 	enforced, retainsKeys := feature.SavedState.In(g.firstVersion), g.s.has(feature.RetainedKeys)
-	updateLeftovers := g.trackLeftovers(t, e)
+	updateLeftovers, retained := g.trackLeftovers(t, e), slices.Collect(t.removed.keys())
 	return func(Applied) {
 		updateLeftovers()
 		after := savedStates(g.s)
 		for k, was := range protected {
-			if !slices.ContainsFunc(was, func(kept *Kept) bool { return !containsState(after[k], kept) }) {
+			isLost := func(kept *Kept) bool { return !containsState(after[k], kept) && !g.isSuperseded(retained, kept, was) }
+			if !slices.ContainsFunc(was, isLost) {
 				continue
 			}
 			events, _, _ := g.s.Events(since, 1000)
