@@ -243,10 +243,14 @@ func mixedMatchesSpecs(g *scenario) {
 		}
 	}
 	// A child that has changed its form differs from the revision (live-change.md, Export and etags).
-	regrouped := slices.ContainsFunc(g.slots(anyChild), func(c *Child) bool {
-		declared := findSpec(last, c.Key)
-		return declared != nil && declared.ReplicaOf != c.Spec.ReplicaOf
-	})
+	isRegrouped := func(k sup.Key, spec *sup.ChildSpec) bool {
+		declared := findSpec(last, k)
+		return declared != nil && declared.ReplicaOf != spec.ReplicaOf
+	}
+	regrouped := slices.ContainsFunc(g.slots(anyChild), func(c *Child) bool { return isRegrouped(c.Key, c.Spec) })
+	for m := range levels(&current) { // a sub-supervisor may have yet to add it
+		regrouped = regrouped || slices.ContainsFunc(m.Children, func(c sup.ChildSpec) bool { return isRegrouped(key(m.Name, c.ID), &c) })
+	}
 	// Before version 12, a start that was corrected does not count (live-change.md, Failure and cancellation).
 	certain = certain && feature.SafeDeploys.In(g.firstVersion)
 	if info.MixedVersions && !differs && !regrouped || !info.MixedVersions && certain {
