@@ -76,17 +76,16 @@ func startChildKeepsManifestValid(g *scenario, e Entry) func() {
 	name := e.Commands[0].StartChild.Supervisor
 	export := func() (invalid []sup.FieldError, ok bool) {
 		sv := g.s.supervisors.Get(name)
-		if sv == nil || sv.record.Status != sup.StatusRunning {
+		if sv == nil || sv.record.Status != sup.StatusRunning || sv.record.Op != nil {
 			return nil, false
 		}
 		m, err := g.s.currentSpec(sv).Collapsed()
 		m.Name = ""
 		return m.Validate(), err == nil
 	}
-	before, ok := export()
-	idle := ok && g.s.Supervisor(name).Op == nil
+	before, wasIdle := export()
 	return func() {
-		if after, ok := export(); idle && ok && before == nil && after != nil {
+		if after, ok := export(); wasIdle && ok && before == nil && after != nil {
 			g.Fatalf("start_child made the manifest of %s invalid: %v", name, after)
 		}
 	}

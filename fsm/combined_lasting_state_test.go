@@ -137,7 +137,7 @@ func (g *scenario) isDeletionAllowed(t *tree, k sup.Key, e Entry) bool {
 	if g.firstVersion < int(feature.LastingState) && t.Stopped != nil && !t.continues() && g.s.Supervisor(appName).Op != nil {
 		return true // Not judged: a Start that may have been accepted before the upgrade.
 	}
-	if g.undoesEarlierRerun(t, k) {
+	if g.isInEarlierRerun(t, k) {
 		return true // Not judged: what began in an earlier format.
 	}
 	if g.s.Supervisor(appName).stopping() && !t.Retains {
@@ -177,10 +177,10 @@ func (g *scenario) hasFinishedInStart(k sup.Key) bool {
 	})
 }
 
-// undoesEarlierRerun reports whether the failed start of a batch that had completed is about to restore the former
-// checkpoint of k. Only cluster versions before 12 run such a batch from the beginning.
-func (g *scenario) undoesEarlierRerun(t *tree, k sup.Key) bool {
-	return g.firstVersion < int(feature.LastingState) && t.Completed && t.shelved.Get(k) != nil && g.s.Supervisor(appName).stopping()
+// isInEarlierRerun reports whether the start of a batch that had completed has set the checkpoint of k aside. It
+// keeps either that one or the new one. Only cluster versions before 12 run such a batch from the beginning.
+func (g *scenario) isInEarlierRerun(t *tree, k sup.Key) bool {
+	return g.firstVersion < int(feature.LastingState) && t.Completed && t.shelved.Get(k) != nil
 }
 
 // pathsInFirstStart returns the children that a failed start would remove with their subtrees. The empty key

@@ -261,7 +261,7 @@ func (g *scenario) mayBeDeleted(t *tree, k sup.Key, e Entry) bool {
 		return c.Checkpoint != nil && c.Checkpoint.Key == k || c.PurgeSupervisor != nil || c.StartSupervisor != nil && !c.StartSupervisor.KeepData
 	}
 	unfinished := rec.starting() || rec.stopping() && rec.Op.Problem != nil
-	if slices.ContainsFunc(e.Commands, writesOrResets) || unfinished && !t.continues() || g.undoesEarlierRerun(t, k) {
+	if slices.ContainsFunc(e.Commands, writesOrResets) || unfinished && !t.continues() || g.isInEarlierRerun(t, k) {
 		return true // a write (S60), a purge (S37) or a Start (saved-state.md, What deletes state)
 	}
 	keyed, applied := isKey(&Child{Key: k}), g.appliedManifests(t, e)

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -92,8 +93,8 @@ func exportApplies(g *scenario, rec *Supervisor) {
 		}
 		return
 	}
-	// Before version 12, start_child accepts the alias of a sibling (S31).
-	if len(wrong) > 0 && strings.Contains(wrong[0].Location, "aliases") && g.edited && !feature.SafeDeploys.In(g.firstVersion) {
+	// Before version 12, start_child checks neither aliases nor the dependencies of sets without replicas (S31).
+	if len(wrong) > 0 && concernsAliasOrEmptySet(wrong[0], &m) && g.edited && !feature.SafeDeploys.In(g.firstVersion) {
 		return
 	}
 	if wrong != nil {
@@ -105,6 +106,16 @@ func exportApplies(g *scenario, rec *Supervisor) {
 	if _, p := g.s.Changes(&prepared); p != nil && !refusesRollback(g, &prepared, p) {
 		g.Fatalf("the export is refused: %s\n%s", p.Detail, compact(m))
 	}
+}
+
+// concernsAliasOrEmptySet reports whether an error in m is about an alias, or about a dependency of a set without replicas.
+func concernsAliasOrEmptySet(wrong sup.FieldError, m *sup.Spec) bool {
+	for i, c := range m.Children {
+		if c.Count != nil && *c.Count == 0 && strings.HasPrefix(wrong.Location, fmt.Sprintf("children[%d].after", i)) {
+			return true
+		}
+	}
+	return strings.Contains(wrong.Location, "aliases")
 }
 
 // lacksValidRevision reports whether no manifest has succeeded, or the children come from a revision that was

@@ -33,7 +33,8 @@ func protectedStartsContinue(g *scenario, e Entry) func(Applied) {
 	if len(e.Commands) != 1 { // Not judged: another command may ask for the stop.
 		return nil
 	}
-	move, apply := e.Commands[0].Move, e.Commands[0].ApplyManifest
+	logged := format.For(e.Commands[0], g.s.version).(Command) // without the fields of later versions
+	move, apply := logged.Move, logged.ApplyManifest
 	protected := g.slots(func(c *Child) bool {
 		sv := g.s.supervisors.Get(c.Key.Supervisor)
 		switch {
