@@ -22,6 +22,7 @@ var gateChecks = map[string]func(tb){
 	"expireRequests:RetainedResults":   checkOldestKeyIsEvicted,
 	"forgetNode:Volumes":               checkLostServerIsUnknown,
 	"leftOverOrphans:LastingState":     checkUpgradeRetainsAnAwaitedKey,
+	"portUser:SafeDeploys":             checkPortOfNextRunIsFree,
 	"register:RecordedServers":         checkServerCannotBeReplaced,
 }
 
@@ -105,5 +106,25 @@ func checkUpgradeRetainsAnAwaitedKey(t tb) {
 	s.Apply(s.index+1, Entry{Commands: []Command{{Upgrade: &Upgrade{Version: 11}}}})
 	if s.version != 11 || s.trees.Get(appName).detached.Get(key("app/b/keys", "bob")) != nil {
 		t.Fatal("version 11 has left the key to the start that awaits it")
+	}
+}
+
+func checkPortOfNextRunIsFree(t tb) {
+	w := newWorldOf(t, 11)
+	w.register("n1")
+	applyJob := func(port int) {
+		job := child("job", sup.Transient)
+		job.Port, job.Schedule = port, &sup.Schedule{Cron: "@daily"}
+		w.ask(Command{ApplyManifest: &ApplyManifest{Spec: spec("app", job)}})
+		w.settle()
+	}
+	applyJob(8000)
+	w.ask(Command{ControlSchedule: &ControlSchedule{Key: key("app", "job"), Action: sup.ScheduleRun}})
+	w.settle()
+	applyJob(8001)
+	web := child("web", sup.Permanent)
+	web.Port = 8001
+	if p := w.s.checkSiblingPorts("app", &web); p != nil {
+		t.Fatalf("version 11 refuses the port of a job's next run: %v", p)
 	}
 }

@@ -227,6 +227,8 @@ func (s *State) portUser(sv *supervisor, ports map[int]bool) (user *sup.ChildSpe
 		case c.Why == WhyTerminate:
 		case c.IsSupervisor() && c.Phase == Running:
 			user = s.portUser(s.subtree(c), ports)
+		case c.Schedule != nil && ports[c.LatestSpec().Port] && s.has(feature.SafeDeploys): // its next run has the port
+			return c.LatestSpec()
 		default:
 			for _, worker := range c.Spec.Workers(c.Key.Supervisor, sup.ListedWorkers) {
 				if ports[worker.Port] {
