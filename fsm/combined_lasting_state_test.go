@@ -112,6 +112,9 @@ func (g *scenario) isSuperseded(retained []*detachedCheckpoint, kept *Kept, ofPa
 		return false
 	}
 	now := retainedFor(g.s, retained[i].Key, retained[i].Behavior)
+	if c := g.s.Child(retained[i].Key); now == nil && c != nil && !c.Started() && c.Spec.Behavior == retained[i].Behavior {
+		now = c.Kept // a new child has got it back in the same entry
+	}
 	return now != nil && containsState(ofPath, now)
 }
 

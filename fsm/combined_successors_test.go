@@ -91,11 +91,11 @@ func newDeploy(sv *supervisor, before []*Child) *deploy {
 		d.next = []sup.ChildSpec{*template}
 	}
 	for _, c := range before {
-		d.before[c.Key] = c.Parked == notParked // the previous apply may have removed it in this entry
+		now := sv.children.Get(c.Key.Child)
+		d.before[c.Key] = c.Parked == notParked && now != nil // the previous apply may have removed it in this entry
 		if c.Key.Supervisor == sv.record.Name {
 			d.specs[c.Spec.ManifestID()] = append(d.specs[c.Spec.ManifestID()], c.Spec)
 		}
-		now := sv.children.Get(c.Key.Child)
 		// Pairing leaves out the others (S49).
 		isService := c.Phase == Running && c.Schedule == nil && !c.Spec.PerNode && !c.Spec.OneOff && !c.OnDemand
 		if c.Key.Supervisor == sv.record.Name && isService && now != nil && now.Step != nil && !sv.nextDeclares(c.Key.Child) {
@@ -149,9 +149,12 @@ func (d *deploy) hasSuccessor(id sup.ChildID) bool {
 // hasPredecessor reports whether a set of the manifest may have a partner, or existed before.
 func (d *deploy) hasPredecessor(set sup.ChildID) bool {
 	earlier := slices.Concat(slices.Collect(maps.Values(d.specs))...)
-	return set != "" && slices.ContainsFunc(d.next, func(next sup.ChildSpec) bool {
-		return next.ReplicaOf == set && slices.ContainsFunc(earlier, func(old *sup.ChildSpec) bool { return areRelated(old, &next) })
-	})
+	return slices.ContainsFunc(earlier, func(old *sup.ChildSpec) bool { return d.isRelatedToSet(old, set) })
+}
+
+// isRelatedToSet reports whether old is related to any replica of a set of the manifest. set may be empty.
+func (d *deploy) isRelatedToSet(old *sup.ChildSpec, set sup.ChildID) bool {
+	return set != "" && slices.ContainsFunc(d.next, func(next sup.ChildSpec) bool { return next.ReplicaOf == set && areRelated(old, &next) })
 }
 
 // checkOutcome checks that a failed apply has left each removed child, or a possible successor of it (S50, S50a).
@@ -169,7 +172,8 @@ func (d *deploy) checkOutcome(g *scenario, sv *supervisor) {
 		survives := mayHaveEnded(*old.Spec) || slices.ContainsFunc(d.next, mayHaveEnded)
 		for c := range sv.children.All() {
 			isChanged := !d.before[c.Key] || len(claimsOf(appName, c.Spec)) > 0
-			survives = survives || c.Key == old.Key || isChanged && areRelated(old.Spec, c.Spec)
+			isRelated := areRelated(old.Spec, c.Spec) || d.isRelatedToSet(old.Spec, c.Spec.ReplicaOf)
+			survives = survives || c.Key == old.Key || isChanged && isRelated
 		}
 		if !survives {
 			g.Fatalf("the failed apply has left neither %s nor a successor", old.Key)
