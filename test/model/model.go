@@ -19,6 +19,8 @@ type Cluster struct {
 	Events []sup.Event // of the entry that is being applied, without ID, Index and Time
 	Done   []Done      // requests that ended in it
 
+	stoppedTogether []sup.Name // the supervisors of which a sub-supervisor has ended a concurrent stop in it
+
 	leader   sup.NodeName
 	sessions uint64
 	seats    int
@@ -85,7 +87,7 @@ func New() *Cluster { return &Cluster{Gen: 1, leader: "n1", Requests: map[string
 func (c *Cluster) Begin(index uint64, clock int64) {
 	c.growing = slices.DeleteFunc(c.growing, func(s *Sup) bool { return !s.incomplete() })
 	c.Index, c.Clock = index, max(c.Clock, clock)
-	c.Events, c.Done, c.room = nil, nil, all
+	c.Events, c.Done, c.stoppedTogether, c.room = nil, nil, nil, all
 }
 
 func (c *Cluster) emit(e sup.Event) { c.Events = append(c.Events, e) }

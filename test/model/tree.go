@@ -52,6 +52,9 @@ func (s *Sup) subStopped() {
 	}
 	ch, p := s.up, s.up.sup
 	ch.own = nil
+	if p.Op == stopping && p.together() {
+		s.c.stoppedTogether = append(s.c.stoppedTogether, p.Name)
+	}
 	switch {
 	case ch.State == Stopping:
 		followed := ch.then
