@@ -19,7 +19,7 @@ func (s *State) Export(n sup.Name, number uint64) (sup.Spec, *sup.Problem) {
 	revision := t.manifest()
 	current = Uniform(current, revision)
 	if s.Supervisor(n).hasUnaddedChildren() {
-		s.updateUnaddedNames(&current)
+		current.Children = s.withUnaddedNames(n, current.Children)
 	}
 	if revision == nil || len(t.Attempted) == 0 && s.has(feature.DerivedVersions) {
 		return current, nil
@@ -41,14 +41,15 @@ func (s *State) Export(n sup.Name, number uint64) (sup.Spec, *sup.Problem) {
 	return *revision, nil
 }
 
-// updateUnaddedNames gives their current names to the children of m that its start has yet to add.
-func (s *State) updateUnaddedNames(m *sup.Spec) {
-	for i := range m.Children {
-		c := &m.Children[i]
-		if k := (sup.Key{Supervisor: m.Name, Child: c.ID}); s.Child(k) == nil {
-			c.Names, c.Supervisor = s.namesToDeclare(k, c), s.namedSubtree(k, c)
+// withUnaddedNames returns the children of supervisor n, with the current names of those that its start has yet to add.
+func (s *State) withUnaddedNames(n sup.Name, children []sup.ChildSpec) (named []sup.ChildSpec) {
+	for _, c := range children {
+		if k := (sup.Key{Supervisor: n, Child: c.ID}); s.Child(k) == nil {
+			c.Names, c.Supervisor = s.namesToDeclare(k, &c), s.namedSubtree(k, &c)
 		}
+		named = append(named, c)
 	}
+	return named
 }
 
 // withoutSecondForms returns the collapsed manifest m with one child per ID. An apply that converts
