@@ -63,15 +63,17 @@ func (ch *Child) isScaledAway() bool {
 		(ch.step.successor == "" || s.listed(ch.Spec.ReplicaOf+".1") != nil)
 }
 
-// isWithinCount reports whether the manifest being applied lists a replica and all before it. Unlike
+// isWithinCount reports whether the manifest being applied lists a replica or a later one of its set. Unlike
 // a user's manifest, that of a story can have gaps.
 func (ch *Child) isWithinCount() bool {
-	for n := '1'; ; n++ {
-		id := ch.Spec.ReplicaOf + "." + sup.ChildID(n)
-		if listed := ch.sup.listed(id) != nil; !listed || id == ch.Spec.ID {
-			return listed
-		}
-	}
+	return slices.ContainsFunc(ch.sup.change.next.Children, func(x sup.ChildSpec) bool {
+		return x.ReplicaOf == ch.Spec.ReplicaOf && x.ID >= ch.Spec.ID
+	})
+}
+
+// continues reports whether the manifest being applied has a replica of a set.
+func (s *Sup) continues(set sup.ChildID) bool {
+	return slices.ContainsFunc(s.change.next.Children, func(x sup.ChildSpec) bool { return x.ReplicaOf == set })
 }
 
 // isRenamed reports whether the manifest being applied removes a replica's set, and has successors
@@ -79,7 +81,7 @@ func (ch *Child) isWithinCount() bool {
 func (ch *Child) isRenamed() bool {
 	s, set := ch.sup, ch.Spec.ReplicaOf
 	lacksSuccessor := func(x *Child) bool { return x.Spec.ReplicaOf == set && x.step != nil && x.step.successor == "" }
-	return s.listed(set+".1") == nil && ch.step != nil &&
+	return !s.continues(set) && ch.step != nil &&
 		!slices.ContainsFunc(s.Children[:slices.Index(s.Children, ch)+1], lacksSuccessor)
 }
 

@@ -70,6 +70,9 @@ func (s *Sup) subStopped() {
 		ch.ended(sup.ExitShutdown)
 		p.exited(ch, sup.ExitShutdown, "")
 	}
+	if ch.due && !p.inOrder() && p.child(ch.Spec.ID) == ch { // independent subtrees start in the order in which they stopped
+		ch.want()
+	}
 	p.advance()
 }
 
