@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/supnode/supnode/fsm"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -70,9 +71,6 @@ func (s *Sup) subStopped() {
 		ch.ended(sup.ExitShutdown)
 		p.exited(ch, sup.ExitShutdown, "")
 	}
-	if ch.due && !p.inOrder() && p.child(ch.Spec.ID) == ch { // independent subtrees start in the order in which they stopped
-		ch.want()
-	}
 	p.advance()
 }
 
@@ -98,4 +96,21 @@ func (ch *Child) lacksNode() bool {
 		return ch.State == Wanted && ch.Unplaceable
 	}
 	return slices.ContainsFunc(ch.own.Children, (*Child).lacksNode)
+}
+
+// adoptOrder lists the sub-supervisors that started in this entry as the FSM does, since no rule orders independent
+// subtrees. The events show whether those of a group started in order (S10).
+func (c *Cluster) adoptOrder(st *fsm.State) {
+	var names []sup.Name
+	for s := range st.Supervisors() {
+		names = append(names, s.Name)
+	}
+	isNew := func(s *Sup) bool { return s.up != nil && s.created == c.Index }
+	started := slices.DeleteFunc(slices.Clone(c.Sups), func(s *Sup) bool { return !isNew(s) })
+	slices.SortFunc(started, func(a, b *Sup) int { return slices.Index(names, a.Name) - slices.Index(names, b.Name) })
+	for i, s := range c.Sups {
+		if isNew(s) {
+			c.Sups[i], started = started[0], started[1:]
+		}
+	}
 }

@@ -151,6 +151,7 @@ func (w *World) commit(e fsm.Entry, answers []Answer) (err error) {
 			return err
 		}
 		w.Met["a suspect waits"] += waited
+		w.Model.adoptOrder(s)
 		if err := w.compare(a, answers); err != nil {
 			return err
 		}
