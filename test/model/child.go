@@ -74,6 +74,7 @@ type Child struct {
 	owed      bool           // Stopping and exited, but the stop is not acknowledged yet
 	farewell  string         // the reason that its supervisor is to be stopped with
 	halt, due bool
+	grouped   bool     // a group restart stops it if the apply does not
 	byHand    bool     // stopped manually; it stays down until it is restarted (S47)
 	runs      []string // requests that wait for it to run
 	waiters   []string // requests that wait for it to be gone
@@ -242,7 +243,7 @@ func (ch *Child) ended(reason sup.ExitReason) {
 		ch.crashes, ch.probation = 0, false // a long run resets the backoff (S20)
 	}
 	ch.State, ch.Node, ch.Inc, ch.then, ch.Exit, ch.since, ch.toward, ch.lost = Down, "", 0, "", reason, 0, "", false
-	ch.reverted = ""
+	ch.reverted, ch.grouped = "", false
 }
 
 // token is zero for a child that is a supervisor: it has no incarnation.

@@ -153,7 +153,7 @@ func (s *Sup) undoUnpaired() bool {
 
 func (s *Sup) returnParked() {
 	for _, ch := range s.Children {
-		if ch.parked == parkedRunning && !ch.byHand {
+		if ch.parked == parkedRunning && !ch.byHand && (s.Op != stopping || !ch.isSup()) {
 			ch.queueRestart("")
 		}
 		ch.parked = ""

@@ -92,14 +92,17 @@ func (c *Cluster) preferredNode(ch *Child) *Node {
 	return nil
 }
 
-// selector returns the supervisor's own or inherited selector. During a rollout it is the new
-// manifest's.
-func (s *Sup) selector() sup.SelectorKind {
-	own := s.Spec.Selector
+// declaredSelector returns the selector in the supervisor's manifest. During a rollout it is the new manifest's.
+func (s *Sup) declaredSelector() *sup.Selector {
 	if s.singly() && s.change.next != nil {
-		own = s.change.next.Selector
+		return s.change.next.Selector
 	}
-	switch {
+	return s.Spec.Selector
+}
+
+// selector returns the supervisor's own or inherited selector.
+func (s *Sup) selector() sup.SelectorKind {
+	switch own := s.declaredSelector(); {
 	case own != nil && (s.up == nil || own.Kind != ""):
 		return own.Kind
 	case s.up != nil:

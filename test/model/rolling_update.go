@@ -75,7 +75,7 @@ func (s *Sup) halt(code sup.Code) {
 	for _, ch := range slices.Clone(s.Children) {
 		switch was := ch.was; {
 		case ch.leaves():
-			ch.part, ch.was = "", nil
+			ch.part, ch.was, ch.halt = "", nil, ch.grouped
 		case s.inOrder() && ch.part == begins && ch.due && was != nil:
 			s.doneWith(ch, "")
 			ch.Spec, ch.crashes, ch.due = was.spec, 0, !was.idle || len(ch.runs) > 0

@@ -194,6 +194,7 @@ func (s *Sup) restartGroup(reach []*Child) {
 		}
 		switch {
 		case ch.leaves(): // the apply stops it
+			ch.grouped = ch.held()
 		case ch.held():
 			ch.halt = true
 		case ch.State == Wanted:
