@@ -66,7 +66,7 @@ func (c *Cluster) free(n *Node) {
 		}
 		l.children = slices.DeleteFunc(l.children, func(ch *Child) bool { return now[ch] })
 		if c.room != all {
-			c.room -= len(now)
+			c.room = max(c.room-len(now), 0) // a group can exceed it
 		}
 		if len(l.children) == 0 {
 			n.losses = n.losses[1:]

@@ -213,8 +213,12 @@ func (s *Sup) takeOver() {
 		case ch.part == replaced:
 			s.recreate(ch, spec)
 		}
-		ch.rank = s.nextRank()
 		ordered = append(ordered, ch)
+	}
+	if !slices.Equal(ordered, s.Children) { // otherwise, a restored child still finds its place (S50)
+		for _, ch := range ordered {
+			ch.rank = s.nextRank()
+		}
 	}
 	s.Children = ordered
 }

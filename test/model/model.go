@@ -19,7 +19,7 @@ type Cluster struct {
 	Events []sup.Event // of the entry that is being applied, without ID, Index and Time
 	Done   []Done      // requests that ended in it
 
-	stoppedTogether []sup.Name // the supervisors of which a sub-supervisor has ended a concurrent stop in it
+	unorderedStops []sup.Name // the supervisors of which a sub-supervisor has stopped in it, independently of its siblings
 
 	leader   sup.NodeName
 	sessions uint64
@@ -87,7 +87,7 @@ func New() *Cluster { return &Cluster{Gen: 1, leader: "n1", Requests: map[string
 func (c *Cluster) Begin(index uint64, clock int64) {
 	c.growing = slices.DeleteFunc(c.growing, func(s *Sup) bool { return !s.incomplete() })
 	c.Index, c.Clock = index, max(c.Clock, clock)
-	c.Events, c.Done, c.stoppedTogether, c.room = nil, nil, nil, all
+	c.Events, c.Done, c.unorderedStops, c.room = nil, nil, nil, all
 }
 
 func (c *Cluster) emit(e sup.Event) { c.Events = append(c.Events, e) }

@@ -37,7 +37,7 @@ func (ch *Child) awaitedSiblings() (awaited []*Child) {
 		switch {
 		case x == ch, x.parked != "", ch.Spec.ReplicaOf == "", x.Spec.ReplicaOf != ch.Spec.ReplicaOf && !x.succeeds(ch.Spec.ReplicaOf):
 		case !ch.available(), ch.sup.inOrder():
-		case ch.isScaledAway() && !x.isWithinCount() && !x.isRenamed() && !x.succeeds(ch.Spec.ReplicaOf):
+		case ch.isScaledAway() && ch.sup.listed(x.Spec.ID) == nil && !x.isRenamed() && !x.succeeds(ch.Spec.ReplicaOf):
 		case x.available() && x.part != begins:
 			return nil
 		case !x.isScaledAway():
@@ -61,14 +61,6 @@ func (ch *Child) isScaledAway() bool {
 	s := ch.sup
 	return (ch.in(stepQueued) || ch.in(stepActive)) && s.singly() && s.change.next != nil && s.listed(ch.Spec.ID) == nil &&
 		(ch.step.successor == "" || s.listed(ch.Spec.ReplicaOf+".1") != nil)
-}
-
-// isWithinCount reports whether the manifest being applied lists a replica or a later one of its set. Unlike
-// a user's manifest, that of a story can have gaps.
-func (ch *Child) isWithinCount() bool {
-	return slices.ContainsFunc(ch.sup.change.next.Children, func(x sup.ChildSpec) bool {
-		return x.ReplicaOf == ch.Spec.ReplicaOf && x.ID >= ch.Spec.ID
-	})
 }
 
 // continues reports whether the manifest being applied has a replica of a set.

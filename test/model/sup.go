@@ -241,7 +241,8 @@ func (s *Sup) touch() {
 }
 
 func (s *Sup) step() (again bool) {
-	if s.c.pacing && s.Op != stopping && s.pace() {
+	stopsFirst := func(x *Sup) bool { return x.Op == stopping && x.up != nil && x.up.sup == s } // it may end at once
+	if s.c.pacing && s.Op != stopping && (slices.ContainsFunc(s.c.touched, stopsFirst) || s.pace()) {
 		s.touch()
 	}
 	switch {

@@ -53,8 +53,8 @@ func (s *Sup) subStopped() {
 	}
 	ch, p := s.up, s.up.sup
 	ch.own = nil
-	if p.Op == stopping && p.together() {
-		s.c.stoppedTogether = append(s.c.stoppedTogether, p.Name)
+	if !p.inOrder() && (p.Op != stopping || p.together()) {
+		s.c.unorderedStops = append(s.c.unorderedStops, p.Name)
 	}
 	switch {
 	case ch.State == Stopping:
@@ -70,6 +70,9 @@ func (s *Sup) subStopped() {
 		}
 		ch.ended(sup.ExitShutdown)
 		p.exited(ch, sup.ExitShutdown, "")
+	}
+	if ch.due && !p.inOrder() && p.child(ch.Spec.ID) == ch { // it restarts before a rollout can give it a turn
+		ch.want()
 	}
 	p.advance()
 }

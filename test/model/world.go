@@ -377,7 +377,7 @@ func (w *World) compare(a fsm.Applied, answers []Answer) error {
 	differ("completed requests", want, done)
 	events, _, _ := w.keeps.Events(w.events, 10_000)
 	inOrder := texts[sup.Event]
-	if slices.ContainsFunc(w.Model.Sups, func(s *Sup) bool { return s.up != nil }) || len(w.Model.stoppedTogether) > 0 {
+	if slices.ContainsFunc(w.Model.Sups, func(s *Sup) bool { return s.up != nil }) || len(w.Model.unorderedStops) > 0 {
 		inOrder = w.Model.orderedSequences
 	}
 	differ("events", inOrder(normalizeOrder(w.Model.Events), printEvent), inOrder(normalizeOrder(events), printEvent))
@@ -425,7 +425,7 @@ func (c *Cluster) orderedSequences(events []sup.Event, text func(sup.Event) stri
 		up, _ := n.Parent()
 		for _, e := range events {
 			loss := e.Type == sup.EventNodeFailureDetected || e.Type == sup.EventNodeLeft
-			isOrderedStop := e.Type == sup.EventChildStopped && !slices.Contains(c.stoppedTogether, n) // S13
+			isOrderedStop := e.Type == sup.EventChildStopped && !slices.Contains(c.unorderedStops, n) // S13
 			s, tree := c.Sup(n), e.Child != "" && e.Node == "" && e.ToNode == "" && !isOrderedStop
 			own := e.Supervisor == n && (!tree || s != nil && s.inOrder())
 			if own || n != "" && loss || e.Supervisor == up.Supervisor && e.Child == "" && n != "" && up.Child != "" || e.Supervisor == up.Supervisor && e.Child == up.Child {
