@@ -49,8 +49,9 @@
 //   - "run NAME --wait" closes the job's stdin if a pipe has no data in the first five seconds. Use -i
 //     for a slow producer. Input from a terminal needs -i with both commands.
 //   - If the connection is lost before the end of the input, the job is killed rather than given a
-//     truncated script. After that it continues, and the rest of its output comes from the log, where
-//     stderr is merged into stdout.
+//     truncated script. After that it continues, and the rest of its output comes from the log, as
+//     all of it does behind a proxy that passes no upgrades. The log merges stderr into stdout, so the
+//     status is then 1 if stdout alone goes to a file or a pipeline.
 //   - With --tty but no -i, and with --stdin-open or "--restart transient", input is refused and all
 //     output comes from the log.
 package runcmd

@@ -21,6 +21,7 @@ import (
 type jobStreams struct {
 	input    *jobInput
 	attach   bool // otherwise the job gets no input, and its output comes from its log
+	wantsLog bool // the user chose a flag with which the output comes from the log
 	terminal bool // the job has a terminal, which is connected to ours instead of input
 	version  int  // of the cluster
 	unlogged bool // the output that reaches this command is not in the log
@@ -42,6 +43,7 @@ func (c *command) planStreams(ctx context.Context, f *childFlags) (jobStreams, e
 	switch restart := f.spec["restart"]; {
 	case f.exec["tty"] == true || f.exec["stdin_open"] == true || restart != nil && restart != string(supervisor.Temporary):
 		obstacle = "a job with --tty but no -i, --stdin-open or --restart transient takes no input"
+		s.wantsLog = true
 	case !feature.Attach.In(version):
 		obstacle = "this cluster is too old to pass input to a job; upgrade all nodes and run supnode cluster upgrade"
 	}
