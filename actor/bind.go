@@ -50,6 +50,10 @@ func isTransferred(f reflect.StructField) bool {
 // bindDecoded binds the refs within the value that into points to, which has just been decoded.
 func (s *System) bindDecoded(into any) { binder{s, map[referent]bool{}}.bind(reflect.ValueOf(into)) }
 
+// unshareRefs replaces the maps and slices of refs within the value that state points to by copies. Binding writes
+// to them, and other actors may have the same defaults.
+func unshareRefs(state any) { binder{seen: map[referent]bool{}}.unshare(reflect.ValueOf(state)) }
+
 // bindReply is like bindDecoded for the reply to m.
 func (s *System) bindReply(m Message, into any) {
 	if m.def.replyHoldsRefs {
@@ -132,6 +136,51 @@ func (b binder) bind(v reflect.Value) {
 			v.SetMapIndex(key, reflect.Value{})
 			v.SetMapIndex(b.boundCopy(key), value)
 		}
+	}
+}
+
+func (b binder) unshare(v reflect.Value) {
+	if !v.IsValid() || !holdsRefs(v.Type()) {
+		return
+	}
+	switch v.Kind() {
+	case reflect.Struct:
+		for f, field := range v.Fields() {
+			if isTransferred(f) {
+				b.unshare(field)
+			}
+		}
+	case reflect.Pointer:
+		if b.follows(v) {
+			b.unshare(v.Elem())
+		}
+	case reflect.Array:
+		for i := range v.Len() {
+			b.unshare(v.Index(i))
+		}
+	case reflect.Slice:
+		if v.Len() == 0 || !v.CanSet() {
+			return
+		}
+		isNew := b.follows(v)
+		v.Set(reflect.AppendSlice(reflect.Zero(v.Type()), v))
+		for i := 0; isNew && i < v.Len(); i++ {
+			b.unshare(v.Index(i))
+		}
+	case reflect.Map:
+		if v.Len() == 0 || !v.CanSet() {
+			return
+		}
+		isNew, copied := b.follows(v), reflect.MakeMapWithSize(v.Type(), v.Len())
+		element := reflect.New(v.Type().Elem()).Elem()
+		for key, value := range v.Seq2() {
+			element.Set(value)
+			if isNew {
+				b.unshare(element)
+			}
+			copied.SetMapIndex(key, element)
+		}
+		v.Set(copied)
 	}
 }
 

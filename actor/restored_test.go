@@ -239,3 +239,17 @@ func TestRestoredBindsTheRefsOfCyclicState(t *testing.T) {
 		return nil
 	}), nil)
 }
+
+func TestRestoredLeavesSharedDefaultsWithRefsAlone(t *testing.T) {
+	type router struct {
+		Routes map[string][]actor.Ref
+		N      int
+	}
+	unbound := actor.RefTo("s", "reader")
+	shared := map[string][]actor.Ref{"/": {unbound}}
+	got := router{Routes: shared}
+	r := newRig(t, withStore)
+	wantErr(t, r.within(r.resume(`{"N":1}`), func(c *actor.Context) error { c.Restored(&got); return nil }), nil)
+	want(t, "the shared ref is unchanged", shared["/"][0] == unbound, true)
+	want(t, "the actor's ref is bound", got.Routes["/"][0] == r.s.Ref("s", "reader"), true)
+}
