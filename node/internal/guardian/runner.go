@@ -35,6 +35,7 @@ type Runner struct {
 	oomCounter oomCounter
 	failedRuns failedRuns
 	startWaits startWaits
+	inherited  sync.Map // user IDs by the directory of a volume's copy; see inheritOnce
 
 	wake           chan struct{}
 	done           chan struct{} // closed when the event loop exits

@@ -105,15 +105,32 @@ func (r *Runner) ownVolume(p Program, name sup.ChildID, dir string, who *account
 		}
 	}
 	var err error
-	switch {
-	case !p.adopts(pool, dir, who):
-	case !isShared:
+	switch adopts := p.adopts(pool, dir, who); {
+	case adopts && !isShared:
 		err = who.Adopt(dir)
-	case pool.Has(who) && belongsToAnApp(dir):
-		err = who.Inherit(dir)
+	case !pool.Has(who):
+	case belongsToAnApp(dir):
+		if adopts {
+			err = who.Inherit(dir)
+		}
+	case checkOwner(name, dir, who) == nil:
+		err = r.inheritOnce(dir, who)
 	}
 	if err != nil {
 		return fmt.Errorf("give volume %s to user %d: %w", name, who.UID, err)
 	}
 	return checkOwner(name, dir, who)
+}
+
+// inheritOnce gives an app its files in a volume of root or another user. The owner of such a volume does not show
+// whether it has moved, so the first start with each copy searches it.
+func (r *Runner) inheritOnce(dir string, who *account.Credentials) error {
+	if uid, _ := r.inherited.Load(dir); uid == who.UID {
+		return nil
+	}
+	if err := who.Inherit(dir); err != nil {
+		return err
+	}
+	r.inherited.Store(dir, who.UID)
+	return nil
 }

@@ -44,3 +44,30 @@ func TestSharedVolumeFollowsItsAppToAnotherAccount(t *testing.T) {
 		t.Errorf("the volume of a container gave %v, want a refusal", err)
 	}
 }
+
+func TestFilesOfAnAppFollowItInAVolumeOfAnotherUser(t *testing.T) {
+	machine.NeedOtherUsers(t)
+	const before, after, container = 60801, 60802, 999
+	r := &Runner{config: Config{pool: new(account.Pool)}}
+	who := &account.Credentials{UID: after, GID: after, Groups: []uint32{0}} // the group of that pool
+	for _, top := range []int{0, container} {
+		dir := t.TempDir()
+		err := errors.Join(os.Chmod(dir, 0o777), os.Chown(dir, top, top))
+		for name, id := range map[string]int{"/upload": before, "/cache": container, "/tool": after} {
+			err = errors.Join(err, os.WriteFile(dir+name, nil, 0o644), os.Chown(dir+name, id, id))
+		}
+		err = errors.Join(err, os.Chmod(dir+"/tool", 0o755|os.ModeSetuid))
+		if err := errors.Join(err, r.ownVolume(Program{}, "data", dir, who, true)); err != nil {
+			t.Fatal(err)
+		}
+		for name, want := range map[string]int{"": top, "/upload": after, "/cache": container} {
+			file := must(os.Stat(dir + name)).Sys().(*syscall.Stat_t)
+			if int(file.Uid) != want || int(file.Gid) != want {
+				t.Errorf("in a volume of user %d, data%s belongs to %d:%d, want %d", top, name, file.Uid, file.Gid, want)
+			}
+		}
+		if mode := must(os.Stat(dir + "/tool")).Mode(); mode&os.ModeSetuid == 0 {
+			t.Errorf("a file that already had its owner has the mode %v, want it to keep setuid", mode)
+		}
+	}
+}

@@ -131,10 +131,10 @@ func (c *Credentials) Adopt(dir string) error {
 func (c *Credentials) Inherit(dir string) error {
 	return changeOwners(dir, func(file *syscall.Stat_t) (uid, gid int) {
 		uid, gid = c.Owner()
-		if !IsPoolID(file.Uid) {
+		if !IsPoolID(file.Uid) || file.Uid == c.UID {
 			uid = -1
 		}
-		if !IsPoolID(file.Gid) {
+		if !IsPoolID(file.Gid) || file.Gid == c.GID {
 			gid = -1
 		}
 		return uid, gid
