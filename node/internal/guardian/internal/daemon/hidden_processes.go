@@ -4,18 +4,17 @@ package daemon
 
 import (
 	"errors"
-	"os"
-	"strings"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 )
 
 // procHidesOthers reports whether /proc already shows each user only its own processes, as with ProtectProc.
 func procHidesOthers() (hides bool) {
-	mounts, _ := os.ReadFile("/proc/self/mounts") // without it, hiding them again does no harm
-	for line := range strings.Lines(string(mounts)) {
-		if fields := strings.Fields(line); len(fields) > 3 && fields[1] == "/proc" { // the last one covers the others
-			hides = strings.Contains(fields[3], "hidepid=")
+	mounts, _ := procfs.GetMounts() // without them, hiding the processes again does no harm
+	for _, m := range mounts {
+		if m.MountPoint == "/proc" { // the last one covers the others
+			_, hides = m.SuperOptions["hidepid"]
 		}
 	}
 	return hides
