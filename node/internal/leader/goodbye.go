@@ -5,6 +5,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/lease"
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 // handleGoodbye handles a node's request to leave (P3). Its children move first, and its session ends
@@ -20,6 +21,10 @@ func (m *Machine) handleGoodbye(s *stream, g *lease.Goodbye) {
 	if !ended && g.Within > 0 { // allow one renewal interval for the next scan, and one for the commit
 		v.forceAt = max(m.now+g.Within-2*m.st.Lease().H, 1)
 		v.halfwayAt = min(cmp.Or(v.halfwayAt, never), m.now+g.Within/2)
+		if v.giveUpAt == 0 {
+			v.turnWait = max(m.spareTime(v, g.Within), minTurnWait)
+			v.giveUpAt = m.now + v.turnWait
+		}
 	}
 	switch {
 	case ended && g.Done:
@@ -53,6 +58,23 @@ func (m *Machine) handleGoodbye(s *stream, g *lease.Goodbye) {
 			newItem(fsm.Command{Leave: &fsm.Leave{Node: v.name, Session: v.session, Paced: true}}, s.id))
 		m.moves.scanAt = m.now
 	}
+}
+
+// minTurnWait is how long the replicas of a leaving node wait for a sibling although it has no time to spare.
+const minTurnWait = 30e9
+
+// spareTime returns the part of a leaving node's time that is not meant for the stops of its children. Like the
+// agent, it does not count the general default, which applies to actors.
+func (m *Machine) spareTime(v *member, within int64) int64 {
+	for c := range m.st.On(v.name) {
+		switch timeout := c.ShutdownTimeout(); {
+		case timeout < 0 || int64(timeout) >= within:
+			return 0
+		case timeout > sup.DefaultShutdownTimeout:
+			within -= int64(timeout)
+		}
+	}
+	return within
 }
 
 // otherTargets reports whether a node other than v can take children, and whether a currently

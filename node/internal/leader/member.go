@@ -73,6 +73,9 @@ type member struct {
 	forceAt     Instant // when its replicas move regardless of max_parallel
 	halfwayAt   Instant // when half of its time to leave has passed
 	saidGoodbye bool    // its agent has sent a Goodbye, and so knows that it is leaving
+	// Its replicas also stop waiting for turns at giveUpAt, which is turnWait after the last exit of a moved child.
+	giveUpAt Instant
+	turnWait int64
 
 	// stopped has the incarnations that the agent has confirmed as stopped in place, for a leave
 	// or a restart. It is nil until those stops begin.

@@ -119,6 +119,9 @@ func (m *Machine) mayMoveFrom(v *member, n *fsm.Node, all bool) bool {
 // isOutOfTime reports whether a leaving node must move its remaining children without waiting.
 func (v *member) isOutOfTime(now Instant) bool { return v.forceAt != 0 && now >= v.forceAt }
 
+// hasGivenUpOnTurns reports whether a leaving node has waited in vain for the siblings of its replicas.
+func (v *member) hasGivenUpOnTurns(now Instant) bool { return v.giveUpAt != 0 && now >= v.giveUpAt }
+
 // expireMoves releases the lanes of slow moves. An uncommitted move keeps its lane, so that a
 // stalled log does not stop children that it cannot restart.
 func (m *Machine) expireMoves() {
@@ -171,7 +174,7 @@ func (m *Machine) advanceDeparture(v *member, d *departure, all bool) {
 					continue
 				}
 				free, paced := m.st.MoveTurnsDuring(c, unresponsive)
-				force := paced && (v.isOutOfTime(m.now) || m.mutant(MoveWithoutTurn))
+				force := paced && (v.isOutOfTime(m.now) || v.hasGivenUpOnTurns(m.now) || m.mutant(MoveWithoutTurn))
 				if paced && !force && free <= m.moves.turns[setOf(c)] {
 					d.blocked++
 					continue
@@ -200,6 +203,9 @@ func (m *Machine) advanceDeparture(v *member, d *departure, all bool) {
 				}
 			}
 		}
+	}
+	if m.now < v.giveUpAt && m.awaitsExits(v.name) {
+		v.giveUpAt = m.now + v.turnWait
 	}
 	// The decision to move is already committed or came from the node, so the stops are sent before
 	// the Moves commit and the exit reports imply them. A lost stop is resent like any other.

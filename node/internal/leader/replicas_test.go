@@ -58,6 +58,36 @@ func TestLeaveDeadlineOverridesBudget(t *testing.T) {
 	w.want(w.stopping("n2") == 4, "%d replicas stop at the deadline", w.stopping("n2"))
 }
 
+func TestLeaveGivesUpOnSiblingThatStaysUnready(t *testing.T) {
+	for name, c := range map[string]struct{ within, stopTakes, wantAt int }{
+		"default deadline":    {within: 85, wantAt: 30},
+		"slow stop":           {within: 85, stopTakes: 25, wantAt: 55},
+		"configured deadline": {within: 160, wantAt: 100},
+	} {
+		w := commanders(t)
+		web := sup.ChildSpec{ID: "web", Count: new(2), Behavior: "exec", Args: sup.Args(sup.ExecArgs{Command: "/web"}),
+			ShutdownTimeout: new(sup.Duration(30 * second))}
+		s, wrong := sup.Spec{Name: "site", Selector: sup.LocalFirst, Children: []sup.ChildSpec{web}}.Prepared()
+		w.want(wrong == nil, "the manifest is invalid: %v", wrong)
+		w.ask(fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: s, Home: "n2"}})
+		w.settle()
+		w.running()
+		at := 0
+		for ; at < c.within && (at <= c.stopTakes || w.stopping("n2") == 0); at++ {
+			w.from("n2", lease.FromAgent{Goodbye: &lease.Goodbye{Session: w.session["n2"], Within: int64(c.within-at) * second}})
+			w.step(w.renewal("n1", 0), w.renewal("n2", 0), w.renewal("n3", 0))
+			w.run(second)
+			if at == c.stopTakes {
+				w.reportExits("n2", 1) // its successor never becomes ready
+				w.settle()
+			}
+		}
+		if at < c.wantAt || at > c.wantAt+2 {
+			t.Errorf("%s: the last replica was stopped after %d s, want %d s", name, at, c.wantAt)
+		}
+	}
+}
+
 func TestDrainKeepsCommandThatNoTargetCanStart(t *testing.T) {
 	w := commanders(t)
 	w.m.cfg.ChecksStarts = true
