@@ -101,6 +101,9 @@ func newRunner(c Config, sink func(agent.Event), timer int, alarm *boottime.Alar
 		keptGuests: map[int]bool{},
 		scanLock:   make(chan struct{}, 1),
 	}
+	if c.pool != nil {
+		c.pool.ActiveApps = r.activeApps
+	}
 	r.leased, r.cancelLeased = context.WithCancel(context.Background())
 	r.loop.init()
 	return r

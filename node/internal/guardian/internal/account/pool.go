@@ -29,12 +29,16 @@ const (
 // IsPoolID reports whether a user ID is that of an app's account on some host.
 func IsPoolID(uid uint32) bool { return firstPoolID <= uid && uid <= lastPoolID }
 
-// startWithin is how long an account stays taken without a process, because a start has asked for it.
-const startWithin = 10 * time.Minute
+// abandonWithin is how long an account stays taken after a start has asked for it. The preparation of a start that
+// was cancelled may still give files to the account.
+const abandonWithin = 10 * time.Second
 
 // Pool gives each app an account of its own. The file N.app in its directory names the app of account N, which
 // keeps that account until all others are taken and nothing of the app remains.
 type Pool struct {
+	// ActiveApps returns the apps that have a command, which may have no process yet. Set it before the first start.
+	ActiveApps func() map[sup.Name]bool
+
 	dir    string
 	traces []string // globs of the files that accounts may own or be admitted to
 	gid    uint32   // of poolGroup
@@ -117,7 +121,7 @@ func (p *Pool) assign(app sup.Name) (int, error) {
 	for other, n := range p.numbers {
 		apps[n] = other
 	}
-	size := 0
+	size, active := 0, p.ActiveApps()
 	for _, reuse := range []bool{false, true} {
 		for n := 1; ; n++ {
 			if apps[n] != "" && !reuse {
@@ -130,7 +134,8 @@ func (p *Pool) assign(app sup.Name) (int, error) {
 			} else if err != nil {
 				return 0, err
 			}
-			if files, _ := os.ReadDir(u.HomeDir); len(files) > 0 || traced[u.Uid] || time.Since(p.askedAt[n]) < startWithin {
+			mayStart := active[apps[n]] || time.Since(p.askedAt[n]) < abandonWithin
+			if files, _ := os.ReadDir(u.HomeDir); len(files) > 0 || traced[u.Uid] || mayStart {
 				continue
 			}
 			if err := durable.WriteFile(filepath.Join(p.dir, strconv.Itoa(n)+".app"), []byte(app+"\n")); err != nil {

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/expect"
@@ -44,6 +46,7 @@ func (h testHost) open() *Pool {
 		return &user.User{Uid: id, Gid: id, Username: name, HomeDir: fmt.Sprint(h.dir, "/", n)}, nil
 	})
 	expect.NoError(h, err)
+	p.ActiveApps = func() map[sup.Name]bool { return nil }
 	return p
 }
 
@@ -87,6 +90,22 @@ func TestAccountIsReusedOnlyWithoutFiles(t *testing.T) {
 			t.Errorf("d has %d and c has %d, want %d and %d", d.UID, again.UID, b.UID, c.UID)
 		}
 	}
+}
+
+func TestAccountIsReusedSoonAfterItsCommandHasEnded(t *testing.T) {
+	h := newTestHost(t)
+	synctest.Test(t, func(t *testing.T) {
+		h := testHost{t, h.dir}
+		p := h.open()
+		p.ActiveApps = func() map[sup.Name]bool { return map[sup.Name]bool{"slow": true} }
+		slow := h.credentials(p, "slow")
+		for i := range 200 {
+			time.Sleep(6 * time.Second)
+			if run := h.credentials(p, sup.Name(fmt.Sprint("run", i))); run.UID == slow.UID {
+				t.Fatalf("run %d got the account %d of an app that is still starting, want another", i, run.UID)
+			}
+		}
+	})
 }
 
 func TestSharedDirectoryAdmitsOnlyItsApps(t *testing.T) {
