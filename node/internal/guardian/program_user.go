@@ -4,7 +4,6 @@ package guardian
 
 import (
 	"cmp"
-	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -45,19 +44,6 @@ func (p Program) user(c Config, k sup.Key) (*account.Credentials, []string, erro
 		app = cmp.Or(p.AccountOf, app)
 	}
 	return account.Allowed(c.Users).Resolve(c.pool, app, p.User, p.Group)
-}
-
-// activeApps returns the apps whose accounts the tasks may use.
-func (r *Runner) activeApps() map[sup.Name]bool {
-	r.mu.Lock()
-	tasks := slices.Collect(maps.Values(r.tasks))
-	r.mu.Unlock()
-	apps := map[sup.Name]bool{}
-	for _, t := range tasks {
-		p, _ := ParseProgram(t.spawn.Args) // the event loop owns t.program, and an invalid command does not start
-		apps[cmp.Or(p.AccountOf, fsm.TopLevel(t.spawn.Key.Supervisor))] = true
-	}
-	return apps
 }
 
 // harmless lists the variables that every command inherits.

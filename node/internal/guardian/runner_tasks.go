@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/agent"
 	"github.com/supnode/supnode/node/internal/guardian/internal/boottime"
@@ -97,4 +98,17 @@ func (r *Runner) pump(o *output) {
 		o.stderr.gate = o.gate
 	}
 	r.work.Go(o.pump)
+}
+
+// activeApps returns the apps whose accounts the tasks may use.
+func (r *Runner) activeApps() map[sup.Name]bool {
+	r.mu.Lock()
+	tasks := slices.Collect(maps.Values(r.tasks))
+	r.mu.Unlock()
+	apps := map[sup.Name]bool{}
+	for _, t := range tasks {
+		p, _ := ParseProgram(t.spawn.Args) // the event loop owns t.program, and an invalid command does not start
+		apps[cmp.Or(p.AccountOf, fsm.TopLevel(t.spawn.Key.Supervisor))] = true
+	}
+	return apps
 }
