@@ -41,6 +41,9 @@ type deploy struct {
 // areRelated reports whether a new child may be the successor of a removed one (S49).
 func areRelated(old, next *sup.ChildSpec) bool {
 	traits := func(c *sup.ChildSpec) []string {
+		if old.PerNode || next.PerNode { // members have no partner, but can take over a claim (S50a)
+			return claimsOf(appName, c)
+		}
 		return slices.Concat(entranceOf(appName, c), claimsOf(appName, c), []string{programOf(c), string(c.ManifestID())})
 	}
 	return slices.ContainsFunc(traits(old), func(trait string) bool { return slices.Contains(traits(next), trait) })
@@ -96,8 +99,8 @@ func newDeploy(sv *supervisor, before []*Child) *deploy {
 		if c.Key.Supervisor == sv.record.Name {
 			d.specs[c.Spec.ManifestID()] = append(d.specs[c.Spec.ManifestID()], c.Spec)
 		}
-		// Pairing leaves out the others (S49).
-		isService := c.Phase == Running && c.Schedule == nil && !c.Spec.PerNode && !c.Spec.OneOff && !c.OnDemand
+		// The others take no turn (S49, S53).
+		isService := c.Phase == Running && c.Schedule == nil && !c.Spec.OneOff && !c.OnDemand
 		if c.Key.Supervisor == sv.record.Name && isService && now != nil && now.Step != nil && !sv.nextDeclares(c.Key.Child) {
 			d.removed = append(d.removed, c)
 		}

@@ -24,7 +24,7 @@ func (s *State) Export(n sup.Name, number uint64) (sup.Spec, *sup.Problem) {
 	if revision == nil || len(t.Attempted) == 0 && s.has(feature.DerivedVersions) {
 		return current, nil
 	}
-	m, _ := current.Collapsed() // this fails only for replicas that differ, which neither manifest has
+	m, _ := current.Collapsed() // if replicas differ, no candidate below is valid
 	last, _ := revision.Collapsed()
 	m = withoutSecondForms(m, &last)
 	// Return the first valid manifest: the current specs, or else the last revision with the manual
