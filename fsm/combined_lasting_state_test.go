@@ -160,7 +160,7 @@ func (g *scenario) isDeletionAllowed(t *tree, k sup.Key, e Entry) bool {
 	}
 	for at, nested := k, true; nested; at, nested = at.Supervisor.Parent() {
 		switch c := g.s.Child(at); {
-		case g.terminating[at], c != nil && isTemporary(c.Spec):
+		case g.terminating[at], c != nil && g.runsAsTemporary(c):
 			return true // it or a sub-supervisor above it is terminated (S32) or temporary (S3)
 		case c == nil && slices.ContainsFunc(e.Commands, func(c Command) bool { return addsTemporary(c.StartChild) }):
 			return true // so is the child that e adds

@@ -345,6 +345,12 @@ func (g *scenario) mayFailFirstStart(c *Child, e Entry) bool {
 	return !c.Started() && !c.Recovering && !rec.starting() && !rec.stopping()
 }
 
+// runsAsTemporary reports whether c is temporary, or becomes so when it is activated with the current template.
+func (g *scenario) runsAsTemporary(c *Child) bool {
+	template := g.s.Supervisor(c.Key.Supervisor).governingSpec().ChildTemplate
+	return c.Spec.Restart == sup.Temporary || c.passive() && template != nil && template.Restart == sup.Temporary
+}
+
 // mayEndForGood reports whether c may be removed, and its checkpoint with it.
 func (g *scenario) mayEndForGood(c *Child, e Entry) bool {
 	rec := g.s.Supervisor(c.Key.Supervisor)
@@ -354,7 +360,7 @@ func (g *scenario) mayEndForGood(c *Child, e Entry) bool {
 	switch {
 	case c.Why == WhyTerminate && !c.KeepsData:
 		return true // it is being terminated (S32)
-	case c.Spec.Restart == sup.Temporary:
+	case g.runsAsTemporary(c):
 		return true // it is removed when it exits (S3)
 	case c.Spec.PerNode:
 		return true // it is removed with its node (placement.md, Run a child on every node)
