@@ -46,6 +46,7 @@ var ways = map[string]struct {
 }
 
 func twoWriters() {
+	runtime.GOMAXPROCS(2) // one thread is never preempted within a write
 	m := map[int]int{}
 	for range 2 {
 		go func() {
