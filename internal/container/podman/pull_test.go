@@ -46,7 +46,7 @@ func TestStartRepeatsOnlyACheapFailureAtOnce(t *testing.T) {
 	image := sup.Image("localhost/web@sha256:" + strings.Repeat("a", 64))
 	for cause, wantRepeat := range map[error]bool{diskspace.ErrNoSpace: false, errRateLimited: false, errors.New("refused"): true} {
 		e.mu.Lock()
-		e.failures[image] = failure{room: 1 << 60}.next(cause, "", time.Now())
+		e.failures[image] = failure{room: e.room()}.next(cause, "", time.Now())
 		e.mu.Unlock()
 		if _, err := e.PullForStart(t.Context(), image, nil); errors.Is(err, cause) == wantRepeat {
 			t.Errorf("after %q, PullForStart = %v; want a new attempt: %t", cause, err, wantRepeat)
@@ -92,7 +92,7 @@ func TestPullIsRepeatedOnceTheDiskHasMoreRoom(t *testing.T) {
 }
 
 func TestRateLimitIsNotCalledAStall(t *testing.T) {
-	if _, err := os.Stat("/proc/self/io"); err != nil {
+	if text, _ := os.ReadFile("/proc/self/io"); !strings.HasPrefix(string(text), "rchar:") { // gVisor has another format
 		t.Skip("needs the kernel's I/O accounting")
 	}
 	const limit = `time="2027-01-05T12:00:00Z" level=debug msg="Too many requests to https://r.test/v2/: sleeping for 60.000000 seconds"`

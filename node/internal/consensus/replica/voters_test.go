@@ -16,11 +16,12 @@ func TestVoterReportsSavedTermUntilItWithdraws(t *testing.T) {
 	n2, _ := net.start(t, "n2", image.write(t), nil)
 	n1, _ := net.start(t, "n1", image.write(t), nil)
 	awaitSameLog(t, n1, n2)
+	elected := n1.Raft.CurrentTerm() // on a slow disk, the first election can time out
 	await.True(t, "n2 reports the leader's term", func() bool {
 		term, err := n1.Term(nil, "n2")
-		return err == nil && term == 4
+		return err == nil && term == elected
 	})
-	if q, err := n1.Quorum(); err != nil || q.Term != 4 || q.Self != "n1" || len(q.Servers) != 2 {
+	if q, err := n1.Quorum(); err != nil || q.Term != elected || q.Self != "n1" || len(q.Servers) != 2 {
 		t.Errorf("Quorum returned %+v, %v", q, err)
 	}
 	if got := n1.Committed(); got != 45 {
@@ -30,7 +31,7 @@ func TestVoterReportsSavedTermUntilItWithdraws(t *testing.T) {
 		_, err := n2.Term(nil, "n1")
 		return err == nil
 	})
-	if n1.Raft.State() != raft.Leader || n1.Raft.CurrentTerm() != 4 {
+	if n1.Raft.State() != raft.Leader || n1.Raft.CurrentTerm() != elected {
 		t.Errorf("n1 is %s in term %d", n1.Raft.State(), n1.Raft.CurrentTerm())
 	}
 	n2.Withdraw()
