@@ -261,10 +261,14 @@ func (r *runner) kill(k agent.Kill) {
 func (r *runner) fenceAll() {
 	w, h := r.p.h.w, r.p.h
 	w.tracef("%s fences", h.name)
+	slowest := r.fence
+	if w.plan.Keep.Undisturbed { // an actor that misses the budget ends the node, and keep commands with it (A3)
+		slowest /= 2
+	}
 	for _, l := range h.living(inProcess) {
 		l.cancelled, l.stopping = true, true
 		if !l.hung {
-			l.kill(w.upTo(r.fence), sup.ExitKilled)
+			l.kill(w.upTo(slowest), sup.ExitKilled)
 		}
 	}
 	r.fences++
