@@ -127,8 +127,10 @@ func (tx *txn) abandonStart(sv *supervisor, c *Child, p *sup.Problem) {
 	}
 	outcome := tx.text("; the child was not added")
 	if c.Spec.PerNode {
-		outcome = tx.text("; it will be retried")
 		tx.markUnsynced(sv)
+	}
+	if c.Spec.PerNode && !sv.isUnpaired(c) { // an unpaired set is removed again (S50a)
+		outcome = tx.text("; it will be retried")
 	}
 	tx.finishPart(sv, c, explained(p, outcome))
 	tx.drop(sv, sv.children.Get(c.Key.Child), p)

@@ -26,7 +26,8 @@ func shortManifest(t *testing.T, children string) sup.Spec {
 
 // playReshape starts the manifest before on three nodes. To the commands of TestRules, its script adds "deploy" and
 // "force" for the manifest after, "roll [force]", "cancel", "unresponsive NODE", "until ID", which lets the nodes
-// work until that child is starting, and the assertions "= CHILDREN", "empty SET", "rollout STATUS" and "waits TEXT".
+// work until that child is starting, and the assertions "= CHILDREN", "empty SET", "rollout STATUS", "says TEXT" and
+// "waits TEXT".
 func playReshape(t *testing.T, before, after, script string) {
 	p := newPlayer(t, format.Version)
 	apply := func(children string, force bool) {
@@ -41,6 +42,9 @@ func playReshape(t *testing.T, before, after, script string) {
 		case "empty":
 			isSet := func(e sup.EmptySet) bool { return e.Spec.ID == sup.ChildID(rest) }
 			p.want("the empty set "+rest, slices.ContainsFunc(p.s.Supervisor(appName).Spec.EmptySets, isSet), "true")
+		case "says":
+			o, _, _ := p.s.Outcome(fmt.Sprint("k", p.keys))
+			p.want(fmt.Sprintf("%q has %q", o.Problem.Detail, rest), strings.Contains(o.Problem.Detail, rest), "true")
 		case "roll":
 			p.ask(Command{RollingRestart: &RollingRestart{Supervisor: appName, Force: rest == "force"}})
 		case "cancel":
@@ -124,6 +128,8 @@ func TestOldChildGoesOnlyForItsSuccessor(t *testing.T) {
 			"down n3 | finish | deploy | finish | rollout succeeded | nodes n3 | finish | = new@n1 new@n2 new@n3"},
 		"nor for one that keeps its commands": {"old=a", "new=b{'per_node': true, 'on_disconnect': 'keep'}",
 			"deploy | until new@n3 | down n3 | finish | rollout succeeded"},
+		"a per-node set that fails is not retried": {"old=a", "new=b{'per_node': true}",
+			"deploy | " + fails("new@n1") + "finish | = old | says was not added"},
 		"a set without members outlives a failed child with its ID": {"web=a{'per_node': true, 'require': <'gpu': 'x'>} old=c", "web=b",
 			"deploy | " + fails("web") + "finish | = old | empty web"},
 		"it waits for a new one that may run on a lost node": {"old=a", "new=b{'per_node': true, 'on_disconnect': 'keep'}",
