@@ -46,17 +46,19 @@ func TestS20RealCommandBacksOff(t *testing.T) {
 		t.Fatal(err)
 	}
 	await.True(f.t, "the new leader to start it again", func() bool { return child()["restart_count"].(float64) > before })
-	page := f.must(http.StatusOK, http.MethodGet, "/v1/events", "")
-	var ended []time.Time // when runs ended, and when they began
-	var began []time.Time
-	for _, e := range page["events"].([]any) {
-		switch e := e.(map[string]any); e["type"] {
-		case "child_stopped":
-			ended = append(ended, at(e["time"]))
-		case "child_started", "child_restarted":
-			began = append(began, at(e["time"]))
+	var began, ended []time.Time
+	await.True(f.t, "four runs", func() bool { // a start that was lost with the leader's node counts as a restart too
+		began, ended = nil, nil
+		for _, e := range f.must(http.StatusOK, http.MethodGet, "/v1/events", "")["events"].([]any) {
+			switch e := e.(map[string]any); e["type"] {
+			case "child_stopped":
+				ended = append(ended, at(e["time"]))
+			case "child_started", "child_restarted":
+				began = append(began, at(e["time"]))
+			}
 		}
-	}
+		return len(began) >= 4
+	})
 	for i, least := range []time.Duration{90, 390, 1590} {
 		if pause := began[i+1].Sub(ended[i]); pause < least*time.Millisecond {
 			t.Errorf("pause %d took %s, want %d ms at least", i+1, pause, least)
