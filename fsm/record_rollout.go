@@ -1,6 +1,10 @@
 package fsm
 
-import sup "github.com/supnode/supnode/supervisor"
+import (
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
 
 // Rollout is a supervisor's current or most recent rollout. It is immutable.
 type Rollout struct {
@@ -156,6 +160,11 @@ func (sv *supervisor) inRollingUpdate() bool { return sv.record.applying() && sv
 // rollsOutManifest reports whether a rolling update has yet to adopt its manifest, which is Op.Next.
 func (sv *supervisor) rollsOutManifest() bool {
 	return sv.inRollingUpdate() && sv.record.Op.Next != nil
+}
+
+// isUnpaired reports whether the apply in progress has added c without a partner, before it has adopted its manifest.
+func (sv *supervisor) isUnpaired(c *Child) bool {
+	return c.inStep(stepActive) && slices.Contains(sv.record.Op.Unpaired, c.Spec.ManifestID())
 }
 
 // triesTemplate reports whether children are activated with a template that an apply has yet to

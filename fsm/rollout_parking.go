@@ -51,11 +51,6 @@ func (s *State) hasClaim(c *Child, claim string) bool {
 	return c != nil && slices.Contains(claimsOf(c.Key.Supervisor, s.specWithNames(c)), claim)
 }
 
-// isUnpaired reports whether the apply in progress has added c without a partner, before it has adopted its manifest.
-func (sv *supervisor) isUnpaired(c *Child) bool {
-	return c.inStep(stepActive) && slices.Contains(sv.record.Op.Unpaired, c.Spec.ManifestID())
-}
-
 // undoUnpaired begins to remove the unpaired new children of a failed apply, since they may be doing the work of
 // the parked ones. It reports whether the apply has to wait for that.
 func (tx *txn) undoUnpaired(sv *supervisor) bool {
