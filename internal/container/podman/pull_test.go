@@ -43,6 +43,8 @@ func TestStartRepeatsOnlyACheapFailureAtOnce(t *testing.T) {
 	t.Setenv("PATH", t.TempDir()) // every pull fails without podman
 	e := New(Config{DataDir: t.TempDir(), Log: hclog.NewNullLogger()})
 	defer e.Close()
+	dir := t.TempDir()
+	e.storage = func() storageDirs { return storageDirs{images: dir, temp: dir} }
 	image := sup.Image("localhost/web@sha256:" + strings.Repeat("a", 64))
 	for cause, wantRepeat := range map[error]bool{diskspace.ErrNoSpace: false, errRateLimited: false, errors.New("refused"): true} {
 		e.mu.Lock()
