@@ -160,6 +160,7 @@ func changeOwners(dir string, owner func(*syscall.Stat_t) (uid, gid int)) error 
 		}
 		return nil
 	}
+	links := map[uint64]uint64{} // by inode, those that were found so far
 	visit := func(name string, e fs.DirEntry) error {
 		info, err := e.Info()
 		if err != nil {
@@ -167,7 +168,9 @@ func changeOwners(dir string, owner func(*syscall.Stat_t) (uid, gid int)) error 
 		}
 		file := info.Sys().(*syscall.Stat_t)
 		if !e.IsDir() && file.Nlink > 1 && file.Uid != top.Uid {
-			return nil // it may be a link to a file of the host
+			if links[file.Ino]++; !IsPoolID(file.Uid) || links[file.Ino] < uint64(file.Nlink) {
+				return nil // it may be a link to a file of the host or of another app
+			}
 		}
 		return change(name, file)
 	}

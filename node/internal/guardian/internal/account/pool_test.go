@@ -3,6 +3,7 @@
 package account
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -190,6 +191,19 @@ func TestAdoptionStaysInTheDirectory(t *testing.T) {
 	expect.NoError(t, h.run(after, "echo row >> 1/db/rows"))
 	if h.run(after, "cat key 2> /dev/null") == nil {
 		t.Error("a link gave away a file of the host")
+	}
+}
+
+func TestLinkedFilesFollowTheirAppInAVolumeOfRoot(t *testing.T) {
+	h := newTestHost(t)
+	p := h.open()
+	before, after := h.credentials(p, "a"), h.credentials(p, "b")
+	expect.NoError(t, h.run(before, "umask 077; mkdir 1/v 1/v/db; touch 1/v/db/rows 1/key; ln 1/v/db/rows 1/key 1/v"))
+	expect.NoError(t, errors.Join(os.Chown(h.dir+"/1/v", 0, 0), os.Chmod(h.dir+"/1/v", 0o777), os.Chmod(h.dir+"/1", 0o777)))
+	expect.NoError(t, after.Inherit(h.dir+"/1/v"))
+	expect.NoError(t, h.run(after, "echo row >> 1/v/rows"))
+	if h.run(after, "cat 1/v/key 2> /dev/null") == nil {
+		t.Error("a link gave away a file outside the volume")
 	}
 }
 
