@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"slices"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
@@ -154,6 +155,7 @@ func (m *Machine) advanceDeparture(v *member, d *departure, all bool) {
 	w := &entryPlan{m: m, classes: map[class]*choice{}}
 	unresponsive := m.unresponsiveNodes()
 	var stops []lease.Stop
+	var awaited []sup.Key // the sets that have no turn for a child
 	for lane := range d.todo {
 		for len(d.todo[lane]) > 0 && d.open[lane] < laneWidth[lane] {
 			k := d.todo[lane][0]
@@ -176,7 +178,9 @@ func (m *Machine) advanceDeparture(v *member, d *departure, all bool) {
 				free, paced := m.st.MoveTurnsDuring(c, unresponsive)
 				force := paced && (v.isOutOfTime(m.now) || v.hasGivenUpOnTurns(m.now) || m.mutant(MoveWithoutTurn))
 				if paced && !force && free <= m.moves.turns[setOf(c)] {
-					d.blocked++
+					if d.blocked++; !slices.Contains(awaited, setOf(c)) {
+						awaited = append(awaited, setOf(c))
+					}
 					continue
 				}
 				if !w.claimMemory(c) {
@@ -204,7 +208,7 @@ func (m *Machine) advanceDeparture(v *member, d *departure, all bool) {
 			}
 		}
 	}
-	if m.now < v.giveUpAt && m.awaitsExits(v.name) {
+	if m.now < v.giveUpAt && (m.awaitsExits(v.name) || slices.ContainsFunc(awaited, m.st.HasStartingReplica)) {
 		v.giveUpAt = m.now + v.turnWait
 	}
 	// The decision to move is already committed or came from the node, so the stops are sent before

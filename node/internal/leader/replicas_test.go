@@ -59,10 +59,11 @@ func TestLeaveDeadlineOverridesBudget(t *testing.T) {
 }
 
 func TestLeaveGivesUpOnSiblingThatStaysUnready(t *testing.T) {
-	for name, c := range map[string]struct{ within, stopTakes, wantAt int }{
-		"default deadline":    {within: 85, wantAt: 30},
-		"slow stop":           {within: 85, stopTakes: 25, wantAt: 55},
-		"configured deadline": {within: 160, wantAt: 100},
+	for name, c := range map[string]struct{ within, stopTakes, failsAt, wantAt int }{
+		"default deadline":    {within: 85, failsAt: 1, wantAt: 30},
+		"slow stop":           {within: 85, stopTakes: 25, failsAt: 26, wantAt: 55},
+		"slow start":          {within: 85, failsAt: 45, wantAt: 74},
+		"configured deadline": {within: 160, failsAt: 1, wantAt: 100},
 	} {
 		w := commanders(t)
 		web := sup.ChildSpec{ID: "web", Count: new(2), Behavior: "exec", Args: sup.Args(sup.ExecArgs{Command: "/web"}),
@@ -78,9 +79,15 @@ func TestLeaveGivesUpOnSiblingThatStaysUnready(t *testing.T) {
 			w.step(w.renewal("n1", 0), w.renewal("n2", 0), w.renewal("n3", 0))
 			w.run(second)
 			if at == c.stopTakes {
-				w.reportExits("n2", 1) // its successor never becomes ready
-				w.settle()
+				w.reportExits("n2", 1)
+			} else if at == c.failsAt { // and its next start never ends
+				for _, replica := range w.st.Replicas(key("site", "web")) {
+					if replica.Phase == fsm.Placed {
+						w.report(replica.Key, fsm.ReportInitFailed, sup.ExitError)
+					}
+				}
 			}
+			w.settle()
 		}
 		if at < c.wantAt || at > c.wantAt+2 {
 			t.Errorf("%s: the last replica was stopped after %d s, want %d s", name, at, c.wantAt)
