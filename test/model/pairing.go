@@ -88,6 +88,7 @@ func (s *Sup) startUnpaired() (added bool) {
 			ch := s.add(spec)
 			ch.part, ch.turn, ch.step, added = begins, &turn{}, &step{state: stepActive}, true
 			s.change.added = append(s.change.added, ch)
+			ch.want()
 		}
 	}
 	return added

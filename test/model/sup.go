@@ -228,10 +228,25 @@ func (s *Sup) advance() {
 	for len(c.touched) > 0 {
 		next := c.touched[0]
 		c.touched = c.touched[1:]
-		for next.step() {
-		}
+		next.proceed()
 	}
 	c.advancing = false
+}
+
+// proceed paces s once, and runs its operation. If that changes s, it proceeds again before the supervisors that it
+// has affected.
+func (s *Sup) proceed() {
+	c, waiting := s.c, len(s.c.touched)
+	changed := c.pacing && s.Op != stopping && s.pace()
+	for s.step() {
+		changed = true
+	}
+	if i := slices.Index(c.touched, s); i >= 0 {
+		c.touched, changed = slices.Delete(c.touched, i, i+1), true
+	}
+	if changed {
+		c.touched = slices.Insert(c.touched, waiting, s)
+	}
 }
 
 func (s *Sup) touch() {
@@ -241,10 +256,6 @@ func (s *Sup) touch() {
 }
 
 func (s *Sup) step() (again bool) {
-	stopsFirst := func(x *Sup) bool { return x.Op == stopping && x.up != nil && x.up.sup == s } // it may end at once
-	if s.c.pacing && s.Op != stopping && (slices.ContainsFunc(s.c.touched, stopsFirst) || s.pace()) {
-		s.touch()
-	}
 	switch {
 	case s.c.held && (s.Op == stopping || s.inOrder()):
 		return false
@@ -368,6 +379,7 @@ func (s *Sup) failStart(code sup.Code) {
 // immediately.
 func (s *Sup) beginStop(reason string, failed sup.Code) {
 	s.Op, s.Reason, s.failed = stopping, reason, failed
+	s.touch()
 	for _, q := range s.queue {
 		s.c.end(q.key, s.refusal())
 	}

@@ -53,6 +53,7 @@ func (s *Sup) subStopped() {
 	}
 	ch, p := s.up, s.up.sup
 	ch.own = nil
+	p.touch()
 	if !p.inOrder() && (p.Op != stopping || p.together()) {
 		s.c.unorderedStops = append(s.c.unorderedStops, p.Name)
 	}

@@ -308,9 +308,11 @@ func (w *World) order(text string) (fsm.Command, Answer, error) {
 		}
 		moves := w.keeps.PlanRebalance(limit) // as the leader does, on the state before the entry
 		if w.first {
+			m.Clock = w.keeps.Clock()
 			if err := m.validatePlan(moves, limit); err != nil {
 				return fsm.Command{}, stale, err
 			}
+			m.Clock = w.clock
 		}
 		c := request(fsm.Command{Rebalance: &fsm.Rebalance{Moves: moves}})
 		return c, m.Rebalance(c.Request.Key, moves), nil
