@@ -136,7 +136,8 @@ func (c ChildSpec) Adopting(next *ChildSpec) (_ ChildSpec, changed bool) {
 		if isSameKind && reflect.DeepEqual(c.InitTimeout, next.InitTimeout) || reflect.DeepEqual(a.InitTimeout, b.InitTimeout) {
 			c.InitTimeout, i.InitTimeout, changed = next.InitTimeout, implied.InitTimeout, true
 		}
-		if reflect.DeepEqual(c.Selector, next.Selector) || reflect.DeepEqual(a.Selector, b.Selector) {
+		isSameSelector := reflect.DeepEqual(c.Selector, next.Selector) || reflect.DeepEqual(a.Selector, b.Selector)
+		if isSameSelector && c.PerNode == next.PerNode { // each member of a per-node set stays on its own node
 			c.Selector, i.Spread, i.Node, changed = next.Selector, implied.Spread, implied.Node, true
 		}
 	})
