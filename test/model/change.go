@@ -37,10 +37,10 @@ func (c *Cluster) Apply(key string, spec sup.Spec) Answer {
 			s.apply(key, spec)
 			s.advance()
 		default:
+			defer s.advance()
 			if !c.held && s.rolling() && printSpec(spec) == s.revision && s.change.text != s.revision { // S55
 				s.cancel()
 				s.cancelQueued(func(text string) bool { return text != "" })
-				defer s.advance()
 			}
 			s.queue = append(s.queue, queued{key: key, carryOut: func() { s.apply(key, spec) }, applies: printSpec(spec)})
 		}

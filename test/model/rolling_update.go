@@ -137,7 +137,7 @@ func (s *Sup) restore(ch *Child, was *place, code sup.Code) {
 		}
 		return
 	}
-	ch.Spec, ch.crashes, ch.probation = was.spec, 0, false
+	ch.Spec, ch.crashes, ch.probation, ch.halt = was.spec, 0, false, false
 	if !was.idle || len(ch.runs) > 0 {
 		ch.queueRestart("")
 	} else {

@@ -17,9 +17,9 @@ func (c *Cluster) StopChild(key string, k sup.Key) Answer {
 		}
 		if ch := s.child(k.Child); ch != nil && (ch.leaves() || ch.awaitsTurn() || ch.then == change) {
 			s.queue = append(s.queue, queued{key: key, carryOut: func() { s.keep(key, k.Child) }})
-			return
+		} else {
+			s.keep(key, k.Child)
 		}
-		s.keep(key, k.Child)
 		s.advance()
 	})
 }
