@@ -94,10 +94,11 @@ func (c *Cluster) take(key string, name sup.Name, carryOut func(s *Sup)) Answer 
 			c.end(key, s.refusal())
 		case s.Op == idle:
 			carryOut(s)
+			s.advance()
 		default:
 			s.queue = append(s.queue, queued{key: key, carryOut: func() { carryOut(s) }})
+			s.advance()
 		}
-		s.advance()
 	})
 }
 
