@@ -74,9 +74,9 @@ func deploysKeepAVersion(g *scenario, e Entry) func(Applied) {
 					continue
 				}
 				delete(g.deploys, n)
-				// A stopping supervisor has no children to judge. Not judged: the state before a queued operation that
+				// A stopping tree has no children to judge (S50a). Not judged: the state before a queued operation that
 				// has begun in the same entry.
-				if rec.Rollout != nil && rec.Rollout.ID == d.id && rec.Status == sup.StatusRunning && rec.Op == nil {
+				if rec.Rollout != nil && rec.Rollout.ID == d.id && rec.Op == nil && !g.treeStops(n) {
 					d.checkOutcome(g, sv)
 				}
 			}
@@ -85,6 +85,15 @@ func deploysKeepAVersion(g *scenario, e Entry) func(Applied) {
 			}
 		}
 	}
+}
+
+// treeStops reports whether a supervisor or one of its ancestors is stopping or has stopped.
+func (g *scenario) treeStops(n sup.Name) bool {
+	if rec := g.s.Supervisor(n); rec == nil || rec.Status == sup.StatusStopping || rec.Status == sup.StatusStopped {
+		return true
+	}
+	up, _ := n.Parent()
+	return up.Child != "" && g.treeStops(up.Supervisor)
 }
 
 func newDeploy(sv *supervisor, before []*Child) *deploy {
@@ -173,6 +182,9 @@ func (d *deploy) checkOutcome(g *scenario, sv *supervisor) {
 			return c.Restart == sup.Temporary && areRelated(old.Spec, &c) // S3
 		}
 		survives := mayHaveEnded(*old.Spec) || slices.ContainsFunc(d.next, mayHaveEnded)
+		if n := g.s.Node(old.Node); old.Spec.PerNode && (n == nil || old.Spec.Unmet(n.Tag) != "") {
+			continue // a member goes when its node no longer calls for it
+		}
 		for c := range sv.children.All() {
 			isChanged := !d.before[c.Key] || len(claimsOf(appName, c.Spec)) > 0
 			isRelated := areRelated(old.Spec, c.Spec) || d.isRelatedToSet(old.Spec, c.Spec.ReplicaOf)
