@@ -141,6 +141,9 @@ func (d *deploy) checkSingletons(g *scenario, sv *supervisor) {
 		if c := g.s.Child(old.Key); d.hasSuccessor(old.Spec.ManifestID()) || c == nil || c.Phase == Unplaced {
 			continue
 		}
+		if old.Spec.PerNode && slices.ContainsFunc(d.next, func(c sup.ChildSpec) bool { return d.keepsMember(old, &c) }) {
+			continue // its set only shrinks
+		}
 		for c := range sv.children.All() {
 			isHeir := c.Swap != nil || c.Step != nil && c.Step.Previous != nil
 			isUnpaired := !d.before[c.Key] && !isHeir && c.inStep(stepActive) && !d.hasPredecessor(c.Spec.ReplicaOf)
@@ -149,6 +152,11 @@ func (d *deploy) checkSingletons(g *scenario, sv *supervisor) {
 			}
 		}
 	}
+}
+
+// keepsMember reports whether next is another member of old's set that existed before.
+func (d *deploy) keepsMember(old *Child, next *sup.ChildSpec) bool {
+	return next.ReplicaOf == old.Spec.ReplicaOf && d.before[sup.Key{Supervisor: old.Key.Supervisor, Child: next.ID}]
 }
 
 // hasSuccessor reports whether a removed child or set may have a partner. One replica's port suffices for its set.
