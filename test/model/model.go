@@ -60,6 +60,8 @@ type Request struct {
 	Ended bool
 	Code  sup.Code // empty = done
 	busy  bool     // it had no effect: the key may be used again
+
+	carryOut func()
 }
 
 // Done is a request that has ended.
@@ -123,7 +125,7 @@ func (c *Cluster) Child(k sup.Key) *Child {
 // ask executes a request once. A repeated key returns the first outcome (S36).
 func (c *Cluster) ask(key string, carryOut func()) Answer {
 	if r := c.Requests[key]; r == nil || r.busy {
-		c.Requests[key] = &Request{}
+		c.Requests[key] = &Request{carryOut: carryOut}
 		carryOut()
 	}
 	return c.answer(key)
@@ -141,7 +143,8 @@ func (c *Cluster) answer(key string) Answer {
 
 // busy refuses a request without effect.
 func (c *Cluster) busy(key string) {
-	c.Requests[key] = &Request{Ended: true, Code: sup.CodeBusy, busy: true}
+	r := c.Requests[key]
+	r.Ended, r.Code, r.busy = true, sup.CodeBusy, true
 }
 
 // end completes a request. An empty code means success.
@@ -190,7 +193,7 @@ func (c *Cluster) Place(k sup.Key, node sup.NodeName, session uint64) {
 		return
 	}
 	c.seats++
-	ch.State, ch.Node, ch.Inc, ch.seat, ch.Unplaceable = Placed, node, c.Index, c.seats, false
+	ch.State, ch.Node, ch.Inc, ch.seat, ch.Unplaceable, ch.notBefore = Placed, node, c.Index, c.seats, false, 0
 }
 
 // Unplaced records that a child has no eligible node (S19). A requested first start fails (S12,

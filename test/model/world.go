@@ -282,7 +282,7 @@ func (w *World) order(text string) (fsm.Command, Answer, error) {
 			return fsm.Command{}, stale, fmt.Errorf("no such request: %s", text)
 		}
 		c := w.asked[i-1]
-		answer := m.ask(c.Request.Key, func() {})
+		answer := m.ask(c.Request.Key, m.Requests[c.Request.Key].carryOut)
 		answer.Key = "" // later commands in the entry report its outcome only through Completed
 		return c, answer, nil
 	case "start":
