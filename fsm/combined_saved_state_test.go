@@ -243,15 +243,17 @@ func (g *scenario) checkKeysHaveReturned() {
 			g.Fatalf("the checkpoint of the key %s is still detached, want the key to have returned", d.Key)
 		}
 	}
-	// Not judged: a Start that may have been accepted before the upgrade, and leaves retained keys alone.
-	if g.firstVersion < int(feature.LastingState) && t.Stopped != nil && !t.continues() {
-		return
-	}
+	// Not judged: the keys that a Start has left alone, which may have been accepted before the upgrade.
+	startsAnew := g.firstVersion < int(feature.LastingState) && t.Stopped != nil && !t.continues()
+	leftAlone := keySet{}
 	for d := range t.removed.keys() {
 		if spec := template(d.Key.Supervisor); spec != nil && d.Record != nil && spec.Behavior == d.Record.Spec.Behavior {
-			g.Fatalf("the retained key %s has not returned", d.Key)
+			if leftAlone[d.Key] = true; !startsAnew && !g.leftAlone[d.Key] {
+				g.Fatalf("the retained key %s has not returned", d.Key)
+			}
 		}
 	}
+	g.leftAlone = leftAlone
 }
 
 // mayBeDeleted reports whether e writes the checkpoint of k, or gives a listed reason to delete it.
