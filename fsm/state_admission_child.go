@@ -215,6 +215,20 @@ func (s *State) declaredPortUser(n sup.Name, ports map[int]bool) *sup.ChildSpec 
 	return nil
 }
 
+// earlierReplicaOn returns the ID and port of the first replica before c in its set that has one of the ports, or nil.
+// Even if that replica was terminated, the set's count includes it.
+func earlierReplicaOn(c *sup.ChildSpec, ports map[int]bool) (first *sup.ChildSpec) {
+	if c.Port == 0 || c.ReplicaOf == "" || c.PerNode {
+		return nil
+	}
+	for port := range ports { // any order: a minimum
+		if n := replicaNumber(c) - (c.Port - port); n >= 1 && port < c.Port && (first == nil || port < first.Port) {
+			first = &sup.ChildSpec{ID: replicaID(c.ReplicaOf, n), Port: port}
+		}
+	}
+	return first
+}
+
 // portUser returns the first child in the tree of sv that has one of the ports, or nil.
 func (s *State) portUser(sv *supervisor, ports map[int]bool) (user *sup.ChildSpec) {
 	for set := range sv.perNodeSets() { // it may have no members yet
@@ -233,6 +247,9 @@ func (s *State) portUser(sv *supervisor, ports map[int]bool) (user *sup.ChildSpe
 			for _, worker := range c.Spec.Workers(c.Key.Supervisor, sup.ListedWorkers) {
 				if ports[worker.Port] {
 					return worker
+				}
+				if missing := earlierReplicaOn(worker, ports); missing != nil && s.has(feature.SafeDeploys) {
+					return missing
 				}
 			}
 		}
