@@ -17,6 +17,8 @@ import (
 const (
 	// envImage names the directory that mkimage wrote, and envRuntimesImage the one that it wrote with --runtimes.
 	envImage, envRuntimesImage = "SUPNODE_TEST_IMAGE", "SUPNODE_TEST_RUNTIMES_IMAGE"
+	// envTrixieImage names one that it wrote for Debian 13.
+	envTrixieImage = "SUPNODE_TEST_TRIXIE_IMAGE"
 	// envGuest is set in the guest, whose tests change the machine. Its value is the guest's name.
 	envGuest = "SUPNODE_TEST_IN_GUEST"
 )
@@ -41,11 +43,13 @@ type guestKind struct {
 var (
 	usual    = guestKind{name: "usual", imageVar: envImage, memory: 1024, processors: 1}
 	small    = guestKind{name: "small", imageVar: envImage, memory: 512, processors: 1, iops: 1000}
+	trixie   = guestKind{name: "trixie", imageVar: envTrixieImage, memory: 1024, processors: 1}
 	runtimes = guestKind{name: "runtimes", imageVar: envRuntimesImage, memory: 1024, processors: 2, iops: 3000}
 )
 
 func TestInGuest(t *testing.T)             { boot(t, usual) }
 func TestInSmallGuest(t *testing.T)        { boot(t, small) }
+func TestInTrixieGuest(t *testing.T)       { boot(t, trixie) }
 func TestInGuestWithRuntimes(t *testing.T) { boot(t, runtimes) }
 
 // diskOptions returns QEMU's options for the disk of a cheap virtual machine, or "".

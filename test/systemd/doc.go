@@ -14,6 +14,11 @@
 //	sudo test/systemd/mkimage /var/tmp/guest   # once; a second argument selects the Debian release
 //	SUPNODE_TEST_IMAGE=/var/tmp/guest go test -tags integration -v -timeout 30m ./test/systemd   # -guest.run selects tests
 //
+// A third guest runs a first installation under the later systemd of Debian 13.
+//
+//	sudo test/systemd/mkimage /var/tmp/trixie trixie
+//	SUPNODE_TEST_TRIXIE_IMAGE=/var/tmp/trixie go test -tags integration -v ./test/systemd
+//
 // Trials with Node.js, Python, Java, PostgreSQL and Redis need a larger image, and run only on request
 // because they take about an hour. They check that a leak ends soon, and that programs which merely
 // use much memory survive. They also log the commands' cache and stalls.

@@ -63,7 +63,7 @@ func cannotStart(errno syscall.Errno, file, dir string) string {
 			"its interpreter (the #! line of a script, the loader of a program) or dir %s does not exist on this node",
 			dir),
 		syscall.EACCES:  fmt.Sprintf("the command's user may not execute it or enter dir %s", dir),
-		syscall.EPERM:   "the command's user may not execute it",
+		syscall.EPERM:   "the command's user may not execute it, or the node's unit lacks AmbientCapabilities=CAP_SETUID",
 		syscall.ENOEXEC: "it is neither an executable for this machine nor a script with a #! line",
 		syscall.E2BIG:   "its arguments and environment are too long",
 		syscall.EAGAIN:  "the node has too many processes or commands; raise the process limit or run fewer",

@@ -4,6 +4,7 @@ package guardian
 
 import (
 	"cmp"
+	"errors"
 	"os"
 	"slices"
 	"strings"
@@ -11,14 +12,21 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/guardian/internal/account"
 	sup "github.com/supnode/supnode/supervisor"
+	"golang.org/x/sys/unix"
 )
 
 // openPool returns nil unless apps get accounts of their own.
 func (a Accounts) openPool() (*account.Pool, error) {
-	if a.Dir == "" || os.Geteuid() != 0 {
+	if a.Dir == "" {
 		return nil, nil
 	}
-	return account.OpenPool(a.Dir, a.traces()...)
+	if os.Geteuid() == 0 {
+		return account.OpenPool(a.Dir, a.traces()...)
+	}
+	if set, _ := unix.PrctlRetInt(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_IS_SET, unix.CAP_SETUID, 0, 0); set == 1 {
+		return nil, errors.New("the node is not root, so commands would inherit CAP_SETUID; remove the unit's drop-in accounts.conf")
+	}
+	return nil, nil
 }
 
 // traces returns globs of the node's files that belong to an app's account, or admit it.
