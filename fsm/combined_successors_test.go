@@ -182,6 +182,12 @@ func (d *deploy) checkOutcome(g *scenario, sv *supervisor) {
 	if r := sv.record.Rollout; r.Status == sup.RolloutSucceeded || r.Adopted {
 		return
 	}
+	isStranded := func(c *Child) bool {
+		return c.Key.Supervisor == sv.record.Name && !d.before[c.Key] && g.s.unreachable(c)
+	}
+	if len(g.slots(isStranded)) > 0 {
+		return // a newer apply has taken over, and a new child may still do the work of the removed ones
+	}
 	for _, old := range d.removed {
 		mayHaveEnded := func(c sup.ChildSpec) bool { // the child or a successor may be removed when it exits
 			if sv.record.hasTemplate() {

@@ -23,6 +23,8 @@ var gateChecks = map[string]func(tb){
 	"forgetNode:Volumes":               checkLostServerIsUnknown,
 	"leftOverOrphans:LastingState":     checkUpgradeRetainsAnAwaitedKey,
 	"portUser:SafeDeploys":             checkPortOfNextRunIsFree,
+	"portUser:SafeDeploys:2":           checkPortOfTerminatedReplicaIsFree,
+	"possibleStandIns:SafeDeploys":     checkCancellationIgnoresOmittedReplica,
 	"register:RecordedServers":         checkServerCannotBeReplaced,
 }
 
@@ -126,5 +128,43 @@ func checkPortOfNextRunIsFree(t tb) {
 	web.Port = 8001
 	if p := w.s.checkSiblingPorts("app", &web); p != nil {
 		t.Fatalf("version 11 refuses the port of a job's next run: %v", p)
+	}
+}
+
+// applyReplicas applies the set web with a first port, at a version that expects to be healthy for a minute.
+func applyReplicas(w *world, count, port int) {
+	web := child("web", sup.Permanent)
+	web.Args = sup.Args(sup.ExecArgs{Command: "/web"})
+	web.Count, web.Port, web.Update = &count, port, &sup.Update{MinHealthyTime: 60e9}
+	manifest, wrong := sup.Spec{Name: "app", Children: []sup.ChildSpec{web}}.Prepared()
+	if wrong != nil {
+		w.t.Fatalf("the manifest is invalid: %v", wrong)
+	}
+	w.ask(Command{ApplyManifest: &ApplyManifest{Spec: manifest}})
+	w.settle()
+}
+
+func checkPortOfTerminatedReplicaIsFree(t tb) {
+	w := newWorldOf(t, 11)
+	w.register("n1")
+	applyReplicas(w, 3, 8001)
+	w.ask(Command{TerminateChild: &TerminateChild{Key: key("app", "web.2")}})
+	w.settle()
+	added := child("added", sup.Permanent)
+	added.Port = 8002
+	if p := w.s.checkSiblingPorts("app", &added); p != nil {
+		t.Fatalf("version 11 refuses the port of a terminated replica: %v", p)
+	}
+}
+
+func checkCancellationIgnoresOmittedReplica(t tb) {
+	w := newWorldOf(t, 11)
+	w.register("n1")
+	applyReplicas(w, 2, 8001)
+	applyReplicas(w, 1, 9001)
+	w.report(key("app", "web.2"), ReportEnded, sup.ExitError, "")
+	w.ask(Command{CancelRollout: &CancelRollout{Supervisor: "app"}})
+	if c := w.s.Child(key("app", "web.1")); c.Spec.Port != 9001 || c.Phase != Stopping {
+		t.Fatalf("version 11 has not begun to revert %s", compact(c))
 	}
 }

@@ -40,7 +40,7 @@ func (ch *Child) awaitedSiblings() (awaited []*Child) {
 		case ch.isScaledAway() && ch.sup.listed(x.Spec.ID) == nil && !x.isRenamed() && !x.succeeds(ch.Spec.ReplicaOf):
 		case x.available() && x.part != begins:
 			return nil
-		case !x.isScaledAway():
+		case !x.isScaledAway() || x.sup.change.cancelled:
 			awaited = append(awaited, x)
 		}
 	}
