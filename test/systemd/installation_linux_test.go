@@ -15,8 +15,8 @@ func TestFirstInstallation(t *testing.T) {
 		sed -i 's/^cluster:/&\n  lease_ttl: 60s\n  heartbeat_interval: 5s/; s/10\.0\.0\.1:/127.0.0.1:/' /etc/supnode/supnode.yaml
 		systemctl enable --now supnode`)
 	eventually(t, `supnode nodes list | grep -w up`)
-	override := func(t *testing.T, settings string) {
-		sh(t, `printf '[Service]\n%s\n' "$1" > /etc/systemd/system/supnode.service.d/override.conf; systemctl daemon-reload`, settings)
+	addDropIn := func(t *testing.T, name, settings string) {
+		sh(t, `printf '[Service]\n%s\n' "$2" > /etc/systemd/system/supnode.service.d/$1; systemctl daemon-reload`, name, settings)
 	}
 	wantCapabilities := func(t *testing.T, want string) {
 		got := sh(t, `supnode run $1 --wait -- sh -c 'id -un; grep CapPrm /proc/self/status'`, "with-"+want)
@@ -32,13 +32,13 @@ func TestFirstInstallation(t *testing.T) {
 		sh(t, `supnode stop web`)
 	})
 	t.Run("the setting for bubblewrap keeps the accounts", func(t *testing.T) {
-		override(t, "AmbientCapabilities=\nAmbientCapabilities=CAP_SETUID")
+		addDropIn(t, "00-bwrap.conf", "AmbientCapabilities=")
 		sh(t, `systemctl restart supnode`)
-		eventually(t, `supnode nodes list | tee /dev/stderr | grep -w up`)
+		eventually(t, `supnode nodes list | grep -w up`)
 		wantCapabilities(t, "000")
 	})
 	t.Run("another user's node does not pass on CAP_SETUID", func(t *testing.T) {
-		override(t, "User=supnode\nGroup=supnode")
+		addDropIn(t, "override.conf", "User=supnode\nGroup=supnode")
 		sh(t, `systemctl restart --no-block supnode`)
 		eventually(t, `journalctl --unit supnode | grep 'commands would inherit CAP_SETUID'`)
 	})

@@ -63,7 +63,7 @@ func cannotStart(errno syscall.Errno, file, dir string) string {
 			"its interpreter (the #! line of a script, the loader of a program) or dir %s does not exist on this node",
 			dir),
 		syscall.EACCES:  fmt.Sprintf("the command's user may not execute it or enter dir %s", dir),
-		syscall.EPERM:   "the command's user may not execute it, or the node's unit lacks AmbientCapabilities=CAP_SETUID",
+		syscall.EPERM:   "the command's user may not execute it",
 		syscall.ENOEXEC: "it is neither an executable for this machine nor a script with a #! line",
 		syscall.E2BIG:   "its arguments and environment are too long",
 		syscall.EAGAIN:  "the node has too many processes or commands; raise the process limit or run fewer",
@@ -72,6 +72,9 @@ func cannotStart(errno syscall.Errno, file, dir string) string {
 		syscall.EMFILE:  "the node has too many open files; raise the limit of open files",
 		syscall.ENOSYS:  "its limits need Linux 5.7 or later",
 		syscall.ENFILE:  "the machine has too many open files",
+	}
+	if syscall.Geteuid() == 0 {
+		explanations[syscall.EPERM] += ", or the node lacks CAP_SETUID, which its unit must list in AmbientCapabilities"
 	}
 	why := errno.Error()
 	if d, known := explanations[errno]; known {
