@@ -160,7 +160,7 @@ func changeOwners(dir string, owner func(*syscall.Stat_t) (uid, gid int)) error 
 		}
 		return nil
 	}
-	links := map[uint64]uint64{} // by inode, those that were found so far
+	links := map[inodeState]uint64{} // those that were found so far
 	visit := func(name string, e fs.DirEntry) error {
 		info, err := e.Info()
 		if err != nil {
@@ -168,8 +168,12 @@ func changeOwners(dir string, owner func(*syscall.Stat_t) (uid, gid int)) error 
 		}
 		file := info.Sys().(*syscall.Stat_t)
 		if !e.IsDir() && file.Nlink > 1 && file.Uid != top.Uid {
-			if links[file.Ino]++; !IsPoolID(file.Uid) || links[file.Ino] < uint64(file.Nlink) {
-				return nil // it may be a link to a file of the host or of another app
+			if !IsPoolID(file.Uid) {
+				return nil // it may be a link to a file of the host
+			}
+			inode := inodeState{uint64(file.Dev), file.Ino, file.Ctim}
+			if links[inode]++; links[inode] < uint64(file.Nlink) {
+				return nil // another link may be in the files of another app
 			}
 		}
 		return change(name, file)
@@ -187,4 +191,10 @@ func changeOwners(dir string, owner func(*syscall.Stat_t) (uid, gid int)) error 
 		return err
 	}
 	return change(".", top)
+}
+
+// inodeState identifies a file until one of its links is added, renamed or removed.
+type inodeState struct {
+	device, number uint64
+	changed        syscall.Timespec
 }
