@@ -73,8 +73,8 @@ type member struct {
 	forceAt     Instant // when its replicas move regardless of max_parallel
 	halfwayAt   Instant // when half of its time to leave has passed
 	saidGoodbye bool    // its agent has sent a Goodbye, and so knows that it is leaving
-	// Its replicas also stop waiting for turns at giveUpAt, which is turnWait after a moved child last stopped or a
-	// sibling last started.
+	// Its replicas also stop waiting for turns at giveUpAt, which is turnWait after a moved child was last seen
+	// stopping, or a sibling starting.
 	giveUpAt Instant
 	turnWait int64
 

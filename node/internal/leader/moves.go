@@ -1,7 +1,6 @@
 package leader
 
 import (
-	"slices"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
@@ -155,7 +154,7 @@ func (m *Machine) advanceDeparture(v *member, d *departure, all bool) {
 	w := &entryPlan{m: m, classes: map[class]*choice{}}
 	unresponsive := m.unresponsiveNodes()
 	var stops []lease.Stop
-	var awaited []sup.Key // the sets that have no turn for a child
+	awaited := map[sup.Key]bool{} // the sets that have no turn for a child
 	for lane := range d.todo {
 		for len(d.todo[lane]) > 0 && d.open[lane] < laneWidth[lane] {
 			k := d.todo[lane][0]
@@ -178,9 +177,8 @@ func (m *Machine) advanceDeparture(v *member, d *departure, all bool) {
 				free, paced := m.st.MoveTurnsDuring(c, unresponsive)
 				force := paced && (v.isOutOfTime(m.now) || v.hasGivenUpOnTurns(m.now) || m.mutant(MoveWithoutTurn))
 				if paced && !force && free <= m.moves.turns[setOf(c)] {
-					if d.blocked++; !slices.Contains(awaited, setOf(c)) {
-						awaited = append(awaited, setOf(c))
-					}
+					d.blocked++
+					awaited[setOf(c)] = true
 					continue
 				}
 				if !w.claimMemory(c) {
@@ -208,7 +206,7 @@ func (m *Machine) advanceDeparture(v *member, d *departure, all bool) {
 			}
 		}
 	}
-	if m.now < v.giveUpAt && (m.awaitsExits(v.name) || slices.ContainsFunc(awaited, m.st.HasStartingReplica)) {
+	if m.now < v.giveUpAt && (m.awaitsExits(v.name) || m.anyStarts(awaited)) {
 		v.giveUpAt = m.now + v.turnWait
 	}
 	// The decision to move is already committed or came from the node, so the stops are sent before
@@ -269,6 +267,16 @@ func (m *Machine) neededByMoves(v *member) (needed map[sup.Key]bool) {
 func (m *Machine) awaitsExits(n sup.NodeName) bool {
 	for k, o := range m.moves.open { // any order: one is enough
 		if c := m.st.Child(k); o.from == n && c != nil && c.Inc == o.inc {
+			return true
+		}
+	}
+	return false
+}
+
+// anyStarts reports whether one of the sets has a replica that is starting.
+func (m *Machine) anyStarts(sets map[sup.Key]bool) bool {
+	for set := range sets { // any order: one is enough
+		if m.st.HasStartingReplica(set) {
 			return true
 		}
 	}

@@ -63,6 +63,7 @@ func TestLeaveGivesUpOnSiblingThatStaysUnready(t *testing.T) {
 		"default deadline":    {within: 85, failsAt: 1, wantAt: 30},
 		"slow stop":           {within: 85, stopTakes: 25, failsAt: 26, wantAt: 55},
 		"slow start":          {within: 85, failsAt: 45, wantAt: 74},
+		"endless start":       {within: 85, failsAt: 99, wantAt: 83},
 		"configured deadline": {within: 160, failsAt: 1, wantAt: 100},
 	} {
 		w := commanders(t)
@@ -79,7 +80,12 @@ func TestLeaveGivesUpOnSiblingThatStaysUnready(t *testing.T) {
 			w.step(w.renewal("n1", 0), w.renewal("n2", 0), w.renewal("n3", 0))
 			w.run(second)
 			if at == c.stopTakes {
-				w.reportExits("n2", 1)
+				for replica := range w.st.On("n2") {
+					if replica.Phase == fsm.Stopping { // a kill at the end of a stop is no crash
+						w.report(replica.Key, fsm.ReportEnded, sup.ExitKilled)
+						break
+					}
+				}
 			} else if at == c.failsAt { // and its next start never ends
 				for _, replica := range w.st.Replicas(key("site", "web")) {
 					if replica.Phase == fsm.Placed {
