@@ -35,7 +35,10 @@ type deploy struct {
 	before  map[sup.Key]bool                 // the children that existed when it began
 	specs   map[sup.ChildID][]*sup.ChildSpec // of the earlier children, by manifest ID
 
+	unpaired []sup.ChildID // its new children without a partner
+
 	completed bool // a child has exited cleanly
+	isAwaited bool // a newer request may take over in this entry
 }
 
 // areRelated reports whether a new child may be the successor of a removed one (S49).
@@ -57,6 +60,11 @@ func deploysKeepAVersion(g *scenario, e Entry) func(Applied) {
 	for i, c := range before {
 		before[i] = new(*c)
 		before[i].Spec = g.s.specWithNames(c)
+	}
+	applies := slices.ContainsFunc(e.Commands, func(c Command) bool { return c.ApplyManifest != nil || c.Rollback != nil })
+	for n, d := range g.deploys { // any order: the deploys are independent
+		top := g.s.Supervisor(TopLevel(n))
+		d.isAwaited = applies || top != nil && len(top.Queue) > 0
 	}
 	return func(Applied) {
 		for sv := range g.s.supervisors.All() {
@@ -98,7 +106,7 @@ func (g *scenario) treeStops(n sup.Name) bool {
 
 func newDeploy(sv *supervisor, before []*Child) *deploy {
 	d := &deploy{id: sv.record.Rollout.ID, next: sv.record.Op.Next.Children, before: map[sup.Key]bool{}}
-	d.specs = map[sup.ChildID][]*sup.ChildSpec{}
+	d.specs, d.unpaired = map[sup.ChildID][]*sup.ChildSpec{}, sv.record.Op.Unpaired
 	if template := sv.record.Op.Next.ChildTemplate; template != nil {
 		d.next = []sup.ChildSpec{*template}
 	}
@@ -183,9 +191,9 @@ func (d *deploy) checkOutcome(g *scenario, sv *supervisor) {
 		return
 	}
 	isStranded := func(c *Child) bool {
-		return c.Key.Supervisor == sv.record.Name && !d.before[c.Key] && g.s.unreachable(c)
+		return !d.before[c.Key] && slices.Contains(d.unpaired, c.Spec.ManifestID()) && g.s.unreachable(c)
 	}
-	if len(g.slots(isStranded)) > 0 {
+	if d.isAwaited && slices.ContainsFunc(slices.Collect(sv.children.All()), isStranded) {
 		return // a newer apply has taken over, and a new child may still do the work of the removed ones
 	}
 	for _, old := range d.removed {

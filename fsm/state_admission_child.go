@@ -221,8 +221,9 @@ func earlierReplicaOn(c *sup.ChildSpec, ports map[int]bool) (first *sup.ChildSpe
 	if c.Port == 0 || c.ReplicaOf == "" || c.PerNode {
 		return nil
 	}
+	number := replicaNumber(c)
 	for port := range ports { // any order: a minimum
-		if n := replicaNumber(c) - (c.Port - port); n >= 1 && port < c.Port && (first == nil || port < first.Port) {
+		if n := number - (c.Port - port); n >= 1 && port < c.Port && (first == nil || port < first.Port) {
 			first = &sup.ChildSpec{ID: replicaID(c.ReplicaOf, n), Port: port}
 		}
 	}
