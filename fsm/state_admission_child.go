@@ -215,16 +215,16 @@ func (s *State) declaredPortUser(n sup.Name, ports map[int]bool) *sup.ChildSpec 
 	return nil
 }
 
-// earlierReplicaOn returns the ID and port of the first replica before c in its set that has one of the ports, or nil.
+// earlierReplicaOn returns the ID of c's set with the first of the ports that belongs to a replica before c, or nil.
 // Even if that replica was terminated, the set's count includes it.
 func earlierReplicaOn(c *sup.ChildSpec, ports map[int]bool) (first *sup.ChildSpec) {
 	if c.Port == 0 || c.ReplicaOf == "" || c.PerNode {
 		return nil
 	}
-	number := replicaNumber(c)
+	_, number := splitReplicaID(c.ID)
 	for port := range ports { // any order: a minimum
-		if n := number - (c.Port - port); n >= 1 && port < c.Port && (first == nil || port < first.Port) {
-			first = &sup.ChildSpec{ID: replicaID(c.ReplicaOf, n), Port: port}
+		if port > c.Port-number && port < c.Port && (first == nil || port < first.Port) {
+			first = &sup.ChildSpec{ID: c.ReplicaOf, Port: port}
 		}
 	}
 	return first
