@@ -27,7 +27,7 @@ func storedArgsCauseNoCrash(g *scenario, e Entry) func(Applied) {
 	if c == nil || c.Phase == Running { // S18 concerns only starts
 		return nil
 	}
-	if before.Spec.Compose && !c.Started() { // the failed first start of a service is handled like a crash (S12a)
+	if before.governingSpec().Compose && !c.Started() { // the failed first start of a service is handled like a crash (S12a)
 		return nil
 	}
 	return func(Applied) {
