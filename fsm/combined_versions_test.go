@@ -173,6 +173,7 @@ func setsScale(g *scenario) {
 		case p == nil:
 		case g.edited && strings.Contains(p.Detail, "which is not in the manifest"):
 			// The set's supervisor, or a child that the scale would remove, was added manually (live-change.md, Limits).
+		case slices.ContainsFunc(g.slots(anyChild), func(x *Child) bool { return isLeftByFailedApply(g, x, p) }):
 		case p.Code == sup.CodeDuplicateChild && strings.HasPrefix(string(p.Child), string(set.Child)+"."):
 			// Another child has the ID of a new replica, and IDs are unique (S31).
 		case p.Code == sup.CodeInvalidSpec && slices.ContainsFunc(g.s.Replicas(set), cannotBeCopied):
@@ -267,4 +268,10 @@ func mixedMatchesSpecs(g *scenario) {
 	if info.MixedVersions && !differs && !regrouped || !info.MixedVersions && certain {
 		g.Fatalf("mixed versions: %t, but a rollback would make the changes %s", info.MixedVersions, compact(changes))
 	}
+}
+
+// isLeftByFailedApply reports whether p refuses a scale for c, which a failed apply has added to a sub-supervisor
+// (live-change.md, Limits).
+func isLeftByFailedApply(g *scenario, c *Child, p *sup.Problem) bool {
+	return g.s.Supervisor(c.Key.Supervisor).Partial && strings.Contains(p.Detail, fmt.Sprintf("remove %s, which is not in the manifest", c.Key))
 }

@@ -80,6 +80,9 @@ func (s *State) childDeparts(n sup.Name, c sup.ChildSpec, declared *sup.ChildSpe
 		want.Port += replicaNumber(&c) - 1
 	}
 	if c.Supervisor != nil && want.Supervisor != nil {
+		if s.keepsAddedChild(n.Sub(c.ID), want.Supervisor) {
+			return true
+		}
 		if s.departs(n.Sub(c.ID), c.Supervisor, want.Supervisor, func(sup.ChildID) bool { return true }) {
 			return true
 		}
@@ -91,6 +94,22 @@ func (s *State) childDeparts(n sup.Name, c sup.ChildSpec, declared *sup.ChildSpe
 		c.Supervisor, want.Supervisor = nil, nil
 	}
 	return len(c.RestartFields(want)) > 0
+}
+
+// keepsAddedChild reports whether the sub-supervisor n has a child that want lacks, after a failed apply. An ordered
+// start that continues after the failure adds such children without changing the spec in the parent.
+func (s *State) keepsAddedChild(n sup.Name, want *sup.Spec) bool {
+	sv := s.supervisors.Get(n)
+	if sv == nil || !sv.record.Partial || !sv.record.Spec.Strategy.InOrder() || sv.record.stopping() {
+		return false
+	}
+	declared := specsByID(want)
+	for c := range sv.children.All() {
+		if c.isListed() && declared[c.Spec.ManifestID()] == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // hasOtherTemplate reports whether a child of the simple_one_for_one supervisor n was made from
