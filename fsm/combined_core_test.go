@@ -189,6 +189,9 @@ func namesSurvive(g *scenario, e Entry) func(Applied) {
 		if rec := g.s.Supervisor(k.Supervisor); g.s.version < 3 && g.s.Child(k) == nil && rec != nil && !rec.stopping() && rec.Status != sup.StatusStopped {
 			return true
 		}
+		if spec := g.declaredSpec(k); spec != nil && spec.Supervisor != nil {
+			return true // it was added in the place of a supervisor, which returns and cannot have names (S43)
+		}
 		for nested := true; nested; k, nested = k.Supervisor.Parent() {
 			rec, c := g.s.Supervisor(k.Supervisor), g.s.Child(k)
 			if rec != nil && (rec.applying() || rec.hasTemplate() || len(rec.Queue) > 0) || !g.declared(k) {
