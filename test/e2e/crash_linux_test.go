@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -312,13 +313,18 @@ func TestPanicInApplyLeavesRoutesAndKeepCommands(t *testing.T) {
 	identity := c.Await(visit(routes[0]))
 
 	_, _ = c.Try("supnode run poison --timeout 5s -- /bin/true") // no server lives to answer
+	var poisoned []string                                        // the third server may never learn that the entry is committed
 	await.True(t, "a majority runs without its server", func() bool {
-		logs := c.NodeLog("n1") + c.NodeLog("n2") + c.NodeLog("n3")
-		return strings.Count(logs, "a log entry crashes this server") >= 2
+		poisoned = slices.DeleteFunc(slices.Clone(c.Names()), func(name string) bool {
+			return !strings.Contains(c.NodeLog(name), "a log entry crashes this server")
+		})
+		return len(poisoned) >= 2
 	})
 	for i, name := range c.Names() {
 		await.Nil(t, "the lease lapses", func() error { return harness.Lacks(c.NodeLog(name), "lease lapsed") })
 		c.Await(visit(routes[i]), identity)
 	}
-	c.Log(c.Await("supnode status", "raft recover DATA_DIR --before", "/crashes/"))
+	for _, name := range poisoned {
+		c.Log(c.Await("supnode status --addr "+c.Node(name).Admin, "raft recover DATA_DIR --before", "/crashes/"))
+	}
 }
