@@ -35,7 +35,8 @@ type deploy struct {
 	before  map[sup.Key]bool                 // the children that existed when it began
 	specs   map[sup.ChildID][]*sup.ChildSpec // of the earlier children, by manifest ID
 
-	unpaired []sup.ChildID // its new children without a partner
+	unpaired   []sup.ChildID // its new children without a partner
+	terminated []*Child      // by requests meanwhile; their heirs remain paired
 
 	completed bool // a child has exited cleanly
 	isAwaited bool // a newer request may take over in this entry
@@ -90,6 +91,7 @@ func deploysKeepAVersion(g *scenario, e Entry) func(Applied) {
 			}
 			if sv.rollsOutManifest() && rec.rolling() && rec.Rollout.ID == g.s.index && rec.Op.Scaled == nil {
 				g.deploys[n] = newDeploy(sv, before)
+				g.deploys[n].forgetTerminated(e.Commands, before)
 			}
 		}
 	}
@@ -135,6 +137,7 @@ func (d *deploy) forgetTerminated(commands []Command, children []*Child) {
 				c.Checkpoint != nil && c.Checkpoint.Delete && c.Checkpoint.Key == target.Key
 		}
 		if slices.ContainsFunc(commands, terminates) {
+			d.terminated = append(d.terminated, target)
 			d.removed = slices.DeleteFunc(d.removed, func(old *Child) bool {
 				return old.Key.Supervisor == target.Key.Supervisor && areRelated(old.Spec, target.Spec)
 			})
@@ -155,7 +158,8 @@ func (d *deploy) checkSingletons(g *scenario, sv *supervisor) {
 		for c := range sv.children.All() {
 			isHeir := c.Swap != nil || c.Step != nil && c.Step.Previous != nil
 			isUnpaired := !d.before[c.Key] && !isHeir && c.inStep(stepActive) && !d.hasPredecessor(c.Spec.ReplicaOf)
-			if isUnpaired && c.Phase != Unplaced {
+			wasPartner := func(x *Child) bool { return x.Key.Supervisor == c.Key.Supervisor && areRelated(x.Spec, c.Spec) }
+			if isUnpaired && c.Phase != Unplaced && !slices.ContainsFunc(d.terminated, wasPartner) {
 				g.Fatalf("%s has started, although the removed %s has not stopped", c.Key, old.Key)
 			}
 		}
