@@ -173,6 +173,8 @@ func setsScale(g *scenario) {
 		case p == nil:
 		case g.edited && strings.Contains(p.Detail, "which is not in the manifest"):
 			// The set's supervisor, or a child that the scale would remove, was added manually (live-change.md, Limits).
+		case isAddedSupervisor(g, set.Supervisor) && strings.Contains(p.Detail, "has no replica set"):
+			// It has the ID of a declared child that was terminated.
 		case slices.ContainsFunc(g.slots(anyChild), func(x *Child) bool { return isLeftByFailedApply(g, x, p) }):
 		case p.Code == sup.CodeDuplicateChild && strings.HasPrefix(string(p.Child), string(set.Child)+"."):
 			// Another child has the ID of a new replica, and IDs are unique (S31).
@@ -274,4 +276,10 @@ func mixedMatchesSpecs(g *scenario) {
 // (live-change.md, Limits).
 func isLeftByFailedApply(g *scenario, c *Child, p *sup.Problem) bool {
 	return g.s.Supervisor(c.Key.Supervisor).Partial && strings.Contains(p.Detail, fmt.Sprintf("remove %s, which is not in the manifest", c.Key))
+}
+
+// isAddedSupervisor reports whether a request has added the sub-supervisor n, or one above it.
+func isAddedSupervisor(g *scenario, n sup.Name) bool {
+	k, nested := n.Parent()
+	return g.edited && nested && !g.declared(k)
 }
