@@ -88,8 +88,13 @@ func TestRequestsOfAProjectGrowNoFasterThanTheProject(t *testing.T) {
 		registryBefore, apiBefore := s.RegistryRequests(), h.dryRuns()
 		podmanCalls()
 		run("supnode apply --dry-run shop/compose.yaml")
-		_, calls := podmanCalls()
-		return cost{s.RegistryRequests() - registryBefore, calls, h.dryRuns() - apiBefore}
+		// The tags share one digest, so the order of the pulls decides which of them must name the image again.
+		bySubcommand, calls := podmanCalls()
+		tags := bySubcommand["tag"]
+		if tags > services {
+			t.Errorf("%d services have tagged images %d times", services, tags)
+		}
+		return cost{s.RegistryRequests() - registryBefore, calls - tags, h.dryRuns() - apiBefore}
 	}
 	allowed, forbidden := [2]string{"/usr", s.Path("volumes/trace")}, [2]string{"/var", "/var/lib"}
 	measure(images, allowed, h.Run) // downloads the layers
