@@ -2,5 +2,5 @@
 rm -f /tmp/outage
 block
 ## A moment later
-await 'block | has backoff'
-block
+await 'block > ps.out && has backoff < ps.out' # a second look may catch the next attempt
+cat ps.out
