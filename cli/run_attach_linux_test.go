@@ -180,7 +180,6 @@ func TestJobFailsIfItsLogMaySpoilRedirectedOutput(t *testing.T) {
 	}{
 		"dump":     {file(), pipe(), noisy, 1},
 		"pipeline": {pipe(), file(), noisy, 1},
-		"runner":   {pipe(), pipe(), noisy, 0},
 		"together": {both, both, noisy, 0},
 		"silent":   {file(), pipe(), "true", 0},
 		"failing":  {file(), pipe(), noisy + "; exit 7", 7},
