@@ -72,9 +72,11 @@ func TestRequestsOfAProjectGrowNoFasterThanTheProject(t *testing.T) {
 		return
 	}
 	podmanCalls := s.recordCalls()
-	s.Push("v1", "shop/web:1", "")
 	const images = 10
-	s.RunOn("builder", fmt.Sprintf("for i in $(seq %d); do podman push -q v1 %s/shop/web:v$i; done", images, registry))
+	for i := range images { // if tags shared an image, the cost would depend on the order of their pulls
+		version := fmt.Sprint("v", i+1)
+		s.Push(version, "shop/web:"+version, "")
+	}
 	h := s.startHosts(1)
 	h.Await("grep -q secret calls") // the sweep with which the node starts
 
@@ -88,13 +90,8 @@ func TestRequestsOfAProjectGrowNoFasterThanTheProject(t *testing.T) {
 		registryBefore, apiBefore := s.RegistryRequests(), h.dryRuns()
 		podmanCalls()
 		run("supnode apply --dry-run shop/compose.yaml")
-		// The tags share one digest, so the order of the pulls decides which of them must name the image again.
-		bySubcommand, calls := podmanCalls()
-		tags := bySubcommand["tag"]
-		if tags > services {
-			t.Errorf("%d services have tagged images %d times", services, tags)
-		}
-		return cost{s.RegistryRequests() - registryBefore, calls - tags, h.dryRuns() - apiBefore}
+		_, calls := podmanCalls()
+		return cost{s.RegistryRequests() - registryBefore, calls, h.dryRuns() - apiBefore}
 	}
 	allowed, forbidden := [2]string{"/usr", s.Path("volumes/trace")}, [2]string{"/var", "/var/lib"}
 	measure(images, allowed, h.Run) // downloads the layers
