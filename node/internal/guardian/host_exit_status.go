@@ -74,7 +74,7 @@ func cannotStart(errno syscall.Errno, file, dir string) string {
 		syscall.ENFILE:  "the machine has too many open files",
 	}
 	if syscall.Geteuid() == 0 {
-		explanations[syscall.EPERM] += ", or the node lacks CAP_SETUID, which its unit must list in AmbientCapabilities"
+		explanations[syscall.EPERM] += ", or the node lacks CAP_SETUID, as when a drop-in after accounts.conf clears AmbientCapabilities"
 	}
 	why := errno.Error()
 	if d, known := explanations[errno]; known {

@@ -193,7 +193,8 @@ func changeOwners(dir string, owner func(*syscall.Stat_t) (uid, gid int)) error 
 	return change(".", top)
 }
 
-// inodeState identifies a file until one of its links is added, renamed or removed.
+// inodeState identifies a file until it changes, as when a link is added, renamed or removed. A file that changes
+// between the visits to its links therefore keeps its owner.
 type inodeState struct {
 	device, number uint64
 	changed        syscall.Timespec
