@@ -158,7 +158,8 @@ func (s *State) unplaceableReason(c *Child) string {
 // moveObstacle explains why a child is not moved although a node is eligible, or returns "".
 func (s *State) moveObstacle(c *Child) string {
 	if c.Unmovable {
-		return "no other node can start its command; check the program, user, dir, bundles and exec.allow there, and `supnode secrets list`"
+		return "no other node can start its command; check the program, user, dir, bundles and exec.allow there, " +
+			"`supnode secrets list` and `supnode images list`"
 	}
 	if other := s.awaitedSibling(s.supervisors.Get(c.Key.Supervisor), c, nil); other != nil && s.outlook(other) != outlookRecovering {
 		return fmt.Sprintf("it is the last available replica, and %s; `supnode restart %s` moves it anyway",

@@ -43,6 +43,9 @@ type Config struct {
 	Decrypt func(*fsm.Secret) (value []byte, ok bool)
 	// LackImage returns the nodes that would have to pull an image. It may be nil.
 	LackImage func(sup.Image) []sup.NodeName
+	// HasImage reports whether a node is known to have an image. Unlike LackImage, it makes no assumption about a
+	// node that has yet to report. It may be nil.
+	HasImage func(sup.NodeName, sup.Image) bool
 	// MaxTTL is the largest lease TTL that the cluster may ever have used, in ns; 0 means the
 	// current TTL. It determines how long a restored state is held, because leases granted after
 	// the backup may have had a different TTL.

@@ -2,6 +2,8 @@ package leader
 
 import (
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/supnode/supnode/fsm"
 	sup "github.com/supnode/supnode/supervisor"
@@ -12,6 +14,8 @@ const (
 	MaxChecks = 200
 	// checkLifetime is how long results are reused, so a program installed later is noticed.
 	checkLifetime = 5e9
+	// maxImageWait bounds how long moves wait for their targets to pull images. A pull may take that long.
+	maxImageWait = Instant(30 * time.Minute)
 )
 
 // CheckStarts asks the targets of moves whether they can start the commands (S58). StartsChecked
@@ -39,9 +43,36 @@ func dependsOnNode(spec *sup.ChildSpec) bool {
 	return spec.Behavior == sup.ExecBehavior || len(spec.Secrets) > 0
 }
 
-// checkTargets returns verdictUnfit if no target can start c, verdictWait while that is being
-// checked, and otherwise verdictMove.
+// checkTargets is like checkStart, but also waits until a target that can start c has its image. A node that has
+// just become eligible is still pulling, and its pull may fail.
 func (m *Machine) checkTargets(c *fsm.Child, targets []sup.Candidate) verdict {
+	if v := m.checkStart(c, targets); v != verdictMove || !m.mayWaitForImage(c) {
+		return v
+	}
+	for _, source := range c.Spec.Images() {
+		lacksImage := func(t sup.Candidate) bool { return !m.cfg.HasImage(t.Name, source.Image) }
+		targets = slices.DeleteFunc(slices.Clone(targets), lacksImage)
+		if len(targets) == 0 || m.checkStart(c, targets) != verdictMove {
+			return verdictWait
+		}
+	}
+	return verdictMove
+}
+
+// mayWaitForImage reports whether c is a running command whose node is in no hurry to stop it.
+func (m *Machine) mayWaitForImage(c *fsm.Child) bool {
+	if m.cfg.HasImage == nil || c.Spec.Behavior != sup.ExecBehavior || c.Phase != fsm.Running {
+		return false
+	}
+	if v := m.members[c.Node]; v.leaving || v.restarting || m.st.Node(c.Node).Leaving() {
+		return false
+	}
+	return m.now < m.moves.departures[c.Node].began+maxImageWait
+}
+
+// checkStart returns verdictUnfit if no target can start c, verdictWait while that is being
+// checked, and otherwise verdictMove.
+func (m *Machine) checkStart(c *fsm.Child, targets []sup.Candidate) verdict {
 	if !m.cfg.ChecksStarts || !dependsOnNode(c.Spec) || c.Phase != fsm.Running {
 		return verdictMove
 	}

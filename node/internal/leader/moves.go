@@ -57,6 +57,7 @@ const scanTimePerChild = 100 * time.Nanosecond
 type departure struct {
 	todo              [lanes][]sup.Key // children to move, as of the last scan
 	open              [lanes]int       // moves that occupy each lane; those that are slow do not count
+	began             Instant          // when this leader began to move the node's children
 	scanAt            Instant          // when to list the node's children again
 	throttledUntil    Instant          // earliest time at which a change triggers a scan
 	unmovable         int              // children that cannot move, as of the last scan
@@ -97,7 +98,7 @@ func (m *Machine) moveChildren() {
 		}
 		d := mv.departures[n.Name]
 		if d == nil {
-			d = &departure{}
+			d = &departure{began: m.now}
 			for _, o := range mv.open { // any order: the moves are only counted
 				if o.from == n.Name && !o.slow {
 					d.open[o.lane]++

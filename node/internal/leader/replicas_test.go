@@ -120,6 +120,38 @@ func TestDrainKeepsCommandThatNoTargetCanStart(t *testing.T) {
 	w.want(w.stopping("n2") == 1, "the command was not moved once it could start")
 }
 
+func TestMoveWaitsUntilATargetHasTheImage(t *testing.T) {
+	pulled := false
+	for name, endWait := range map[string]func(*world){
+		"the pull ends":    func(*world) { pulled = true },
+		"the wait expires": func(w *world) { w.m.moves.departures["n2"].began -= maxImageWait },
+		"the node leaves":  func(w *world) { w.ask(fsm.Command{Leave: &fsm.Leave{Node: "n2", Session: w.st.Node("n2").Session}}) },
+	} {
+		pulled = false
+		w := commanders(t)
+		w.m.cfg.HasImage = func(n sup.NodeName, _ sup.Image) bool { return n == "n2" || n == "n3" && pulled }
+		create := start("site", sup.LocalFirst, "web")
+		create.StartSupervisor.Home = "n2"
+		c := &create.StartSupervisor.Spec.Children[0]
+		c.Behavior, c.Args = sup.ExecBehavior, sup.Args(sup.ExecArgs{Image: "web"})
+		w.ask(create)
+		w.settle()
+		w.running()
+		pass := func(seconds int) {
+			for range seconds {
+				w.step(w.renewal("n1", 0), w.renewal("n2", 0), w.renewal("n3", 0))
+				w.run(second)
+			}
+		}
+		w.drain("n2", false)
+		pass(5)
+		w.want(w.st.CountOn("n2") == 1 && w.underWay() == 0, "%s: the container was stopped before a target had its image", name)
+		endWait(w)
+		pass(2)
+		w.want(w.stopping("n2") == 1, "%s: the container was not moved", name)
+	}
+}
+
 func TestSpreadSurvivesRestartAndRebalance(t *testing.T) {
 	w := commanders(t)
 	w.startOn("n1", "load", "job", 9, sup.OneForOne)

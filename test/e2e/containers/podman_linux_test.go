@@ -82,6 +82,27 @@ func TestProbesDoNotNeedPodman(t *testing.T) {
 	h.Await("cat volumes/probes", "probed")
 }
 
+func TestDrainWaitsForThePullOfItsTarget(t *testing.T) {
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	s.Push("v1", "shop/web:1", "")
+	s.intercept("podman", `case " $* " in *" pull "*) while [ -e $dir/slow ]; do touch $dir/pulling; sleep 0.1; done;; esac`)
+	h := s.startHosts(3)
+	h.Run("supnode nodes drain n2; supnode nodes drain n3")
+	h.Run("supnode run shop --image " + registry + "/shop/web:1")
+	s.Write("slow", "")
+	h.Run("supnode nodes undrain n2; supnode nodes drain n1")
+	s.awaitFile("pulling")
+	if children, err := h.running("n1"); err != nil || len(children) != 1 || children[0].Node != "n1" {
+		t.Fatalf("during the pull of n2, the children are %+v, %v, want one that runs on n1", children, err)
+	}
+	s.Must(os.Remove(s.Path("slow")))
+	h.Run("supnode nodes drain n1 --wait")
+	h.Await("supnode ps shop", "n2")
+}
+
 func TestTimersDoNotMeasurePodman(t *testing.T) {
 	s := enter(t)
 	if s == nil {
