@@ -326,7 +326,9 @@ func (l *Leader) plan(q PlanRequest) (p Plan) {
 		if isServer {
 			p.Lacking[key] = slices.DeleteFunc(l.Lacking(source.Image), func(n sup.NodeName) bool { return !use.Nodes[n] })
 		}
-		if p.Keep = append(p.Keep, key); use.Nodes[q.Node] && !slices.Contains(q.Status.Stored, key) {
+		p.Keep = append(p.Keep, key)
+		// A node stores an image under its digest, so it would pull a tag again after every plan.
+		if source.Image.Pinned() && use.Nodes[q.Node] && !slices.Contains(q.Status.Stored, key) {
 			if pull, err := l.request(source); err == nil {
 				p.Pull = append(p.Pull, pull)
 			}

@@ -3,10 +3,13 @@ package images
 import (
 	"context"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/container/podman"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
@@ -38,5 +41,21 @@ func TestImagesAreHeldUntilTheirRequestEnds(t *testing.T) {
 	end()
 	if got := l.heldImages(); len(got) > 0 {
 		t.Errorf("after the request, %v are held", got)
+	}
+}
+
+type noServers struct{ service.Node }
+
+func (noServers) IsServer(sup.NodeName) bool { return false }
+
+// A child of a template that names no image is stored with the tag of its request.
+func TestPlanPullsOnlyPinnedImages(t *testing.T) {
+	pinned := sup.Image("registry.example.com/web@sha256:" + strings.Repeat("0", 64))
+	l := New(&service.Host{Node: noServers{}, Log: hclog.NewNullLogger()}, nil, 0, nil).Leader(nil)
+	use := &fsm.BundleUse{Nodes: map[sup.NodeName]bool{"n2": true}}
+	l.uses = map[sup.ImageSource]*fsm.BundleUse{{Image: pinned}: use, {Image: "registry.example.com/web:1"}: use}
+	l.usesAt = time.Now().Add(time.Hour) // they stay current
+	if got := l.plan(PlanRequest{Node: "n2"}).Pull; len(got) != 1 || got[0].Image != pinned {
+		t.Errorf("plan() pulls %v, want only %s", got, pinned)
 	}
 }
