@@ -188,6 +188,9 @@ func (s *State) DrainWait(n sup.NodeName, staying []sup.Staying) *sup.Wait {
 	if w := s.operationWait(s.supervisors.Get(next.Key.Supervisor)); w.Reason != "" && !s.Moves(next).Now {
 		return &w
 	}
+	if len(next.Spec.Images()) > 0 { // the state does not know which nodes have an image
+		return new(waitFor(next, "is waiting for its turn, or for a pull that `supnode images list` shows", ""))
+	}
 	return new(waitFor(next, "is waiting for its turn", ""))
 }
 

@@ -14,7 +14,7 @@ const (
 	MaxChecks = 200
 	// checkLifetime is how long results are reused, so a program installed later is noticed.
 	checkLifetime = 5e9
-	// maxImageWait bounds how long moves wait for their targets to pull images. A pull may take that long.
+	// maxImageWait bounds how long moves wait for a target to pull images. A pull may take that long.
 	maxImageWait = Instant(30 * time.Minute)
 )
 
@@ -50,8 +50,12 @@ func (m *Machine) checkTargets(c *fsm.Child, targets []sup.Candidate) verdict {
 		return v
 	}
 	for _, source := range c.Spec.Images() {
-		lacksImage := func(t sup.Candidate) bool { return !m.cfg.HasImage(t.Name, source.Image) }
-		targets = slices.DeleteFunc(slices.Clone(targets), lacksImage)
+		if !source.Image.Pinned() { // it is pulled at each start
+			continue
+		}
+		targets = slices.DeleteFunc(slices.Clone(targets), func(t sup.Candidate) bool {
+			return m.awaitsPull(m.moves.departures[c.Node], t.Name, source.Image)
+		})
 		if len(targets) == 0 || m.checkStart(c, targets) != verdictMove {
 			return verdictWait
 		}
@@ -64,10 +68,20 @@ func (m *Machine) mayWaitForImage(c *fsm.Child) bool {
 	if m.cfg.HasImage == nil || c.Spec.Behavior != sup.ExecBehavior || c.Phase != fsm.Running {
 		return false
 	}
-	if v := m.members[c.Node]; v.leaving || v.restarting || m.st.Node(c.Node).Leaving() {
+	v := m.members[c.Node]
+	return !v.leaving && !v.restarting && !m.st.Node(c.Node).Leaving()
+}
+
+// awaitsPull reports whether the moves of d wait for a target to pull an image. The first such wait starts the
+// target's maxImageWait.
+func (m *Machine) awaitsPull(d *departure, target sup.NodeName, image sup.Image) bool {
+	if m.cfg.HasImage(target, image) {
 		return false
 	}
-	return m.now < m.moves.departures[c.Node].began+maxImageWait
+	if d.pullsDue[target] == 0 {
+		d.pullsDue[target] = m.now + maxImageWait
+	}
+	return m.now < d.pullsDue[target]
 }
 
 // checkStart returns verdictUnfit if no target can start c, verdictWait while that is being

@@ -57,7 +57,6 @@ const scanTimePerChild = 100 * time.Nanosecond
 type departure struct {
 	todo              [lanes][]sup.Key // children to move, as of the last scan
 	open              [lanes]int       // moves that occupy each lane; those that are slow do not count
-	began             Instant          // when this leader began to move the node's children
 	scanAt            Instant          // when to list the node's children again
 	throttledUntil    Instant          // earliest time at which a change triggers a scan
 	unmovable         int              // children that cannot move, as of the last scan
@@ -66,6 +65,8 @@ type departure struct {
 	stopInPlaceStream uint64           // stream on which the stop-in-place order was sent, or 0
 	// needed has the dependencies of the children that have yet to move off a leaving node.
 	needed map[sup.Key]bool
+	// pullsDue has the time until which moves wait for the pulls of each target that has lacked an image.
+	pullsDue map[sup.NodeName]Instant
 }
 
 func newMoves() moves {
@@ -98,7 +99,7 @@ func (m *Machine) moveChildren() {
 		}
 		d := mv.departures[n.Name]
 		if d == nil {
-			d = &departure{began: m.now}
+			d = &departure{pullsDue: map[sup.NodeName]Instant{}}
 			for _, o := range mv.open { // any order: the moves are only counted
 				if o.from == n.Name && !o.slow {
 					d.open[o.lane]++

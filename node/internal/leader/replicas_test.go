@@ -3,7 +3,9 @@ package leader
 import (
 	"maps"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/lease"
@@ -120,36 +122,50 @@ func TestDrainKeepsCommandThatNoTargetCanStart(t *testing.T) {
 	w.want(w.stopping("n2") == 1, "the command was not moved once it could start")
 }
 
+// containerOnN2 starts a container on n2, which is the only node that has an image.
+func containerOnN2(t *testing.T, image sup.Image) *world {
+	w := commanders(t)
+	w.m.cfg.HasImage = func(n sup.NodeName, _ sup.Image) bool { return n == "n2" }
+	create := start("site", sup.LocalFirst, "web")
+	create.StartSupervisor.Home = "n2"
+	c := &create.StartSupervisor.Spec.Children[0]
+	c.Behavior, c.Args = sup.ExecBehavior, sup.Args(sup.ExecArgs{Image: image})
+	w.ask(create)
+	w.settle()
+	w.running()
+	w.want(w.st.CountOn("n2") == 1, "the container does not run on n2")
+	return w
+}
+
 func TestMoveWaitsUntilATargetHasTheImage(t *testing.T) {
-	pulled := false
+	pinned := sup.Image("example.com/web@sha256:" + strings.Repeat("0", 64))
+	pass := func(w *world, d time.Duration) {
+		for range d / time.Second {
+			w.step(w.renewal("n1", 0), w.renewal("n2", 0), w.renewal("n3", 0))
+			w.run(second)
+		}
+	}
 	for name, endWait := range map[string]func(*world){
-		"the pull ends":    func(*world) { pulled = true },
-		"the wait expires": func(w *world) { w.m.moves.departures["n2"].began -= maxImageWait },
+		"the pull ends":    func(w *world) { w.m.cfg.HasImage = func(n sup.NodeName, _ sup.Image) bool { return n != "n1" } },
+		"the wait expires": func(w *world) { pass(w, time.Duration(maxImageWait)) },
 		"the node leaves":  func(w *world) { w.ask(fsm.Command{Leave: &fsm.Leave{Node: "n2", Session: w.st.Node("n2").Session}}) },
 	} {
-		pulled = false
-		w := commanders(t)
-		w.m.cfg.HasImage = func(n sup.NodeName, _ sup.Image) bool { return n == "n2" || n == "n3" && pulled }
-		create := start("site", sup.LocalFirst, "web")
-		create.StartSupervisor.Home = "n2"
-		c := &create.StartSupervisor.Spec.Children[0]
-		c.Behavior, c.Args = sup.ExecBehavior, sup.Args(sup.ExecArgs{Image: "web"})
-		w.ask(create)
-		w.settle()
-		w.running()
-		pass := func(seconds int) {
-			for range seconds {
-				w.step(w.renewal("n1", 0), w.renewal("n2", 0), w.renewal("n3", 0))
-				w.run(second)
-			}
-		}
+		w := containerOnN2(t, pinned)
+		w.drain("n1", false)
+		w.drain("n3", false)
 		w.drain("n2", false)
-		pass(5)
-		w.want(w.st.CountOn("n2") == 1 && w.underWay() == 0, "%s: the container was stopped before a target had its image", name)
+		pass(w, time.Duration(maxImageWait)) // the time without a target does not count
+		w.drain("n3", true)
+		pass(w, 5*time.Second)
+		w.want(w.underWay() == 0, "%s: the container was stopped before a target had its image", name)
 		endWait(w)
-		pass(2)
+		pass(w, 2*time.Second)
 		w.want(w.stopping("n2") == 1, "%s: the container was not moved", name)
 	}
+
+	w := containerOnN2(t, "example.com/web:1")
+	w.drain("n2", false)
+	w.want(w.stopping("n2") == 1, "the move waits for a tag, which no node pulls in advance")
 }
 
 func TestSpreadSurvivesRestartAndRebalance(t *testing.T) {

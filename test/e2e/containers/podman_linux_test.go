@@ -98,6 +98,7 @@ func TestDrainWaitsForThePullOfItsTarget(t *testing.T) {
 	if children, err := h.running("n1"); err != nil || len(children) != 1 || children[0].Node != "n1" {
 		t.Fatalf("during the pull of n2, the children are %+v, %v, want one that runs on n1", children, err)
 	}
+	h.Await("supnode nodes drain n1 --wait --timeout 2s", "supnode images list")
 	s.Must(os.Remove(s.Path("slow")))
 	h.Run("supnode nodes drain n1 --wait")
 	h.Await("supnode ps shop", "n2")
