@@ -43,6 +43,7 @@ func TestJobKeepsBothOutputsAcrossARestart(t *testing.T) {
 	h.startWeb("n1", "")
 	job := exec.CommandContext(t.Context(), harness.Supnode(t), "run", "job", "--addr", h.Admin, "--wait", "--", "/bin/sh", "-c",
 		`echo one >&2; echo two; until [ -e "$0" ]; do sleep 0.05; done; echo three >&2`, h.Path("restarted"))
+	job.Env = append(os.Environ(), "CI=true", "SSH_CONNECTION=") // only a CI runner loses nothing by merged streams
 	var errs strings.Builder
 	job.Stderr = &errs
 	pipe, err := job.StdoutPipe()
