@@ -4,7 +4,7 @@
 //
 // The code relies on these properties of hashicorp/raft and of disks:
 //
-//  1. raft v1.8.0 is used with raft-boltdb/v2 v2.3.0.
+//  1. raft v1.8.0 is used with raft-boltdb/v2 v2.4.2.
 //  2. Followers learn of commits late, so agents take orders from the leader's stream.
 //  3. Raft's applied index runs ahead of the state machine, so fsm.FSM tracks its own.
 //  4. Apply's timeout covers only enqueueing. Lost leadership means an unknown outcome.
