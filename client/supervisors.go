@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -67,13 +66,7 @@ func (c *Client) StopSupervisor(ctx context.Context, n supervisor.Name, reason s
 
 // Supervisor implements [supervisor.Handle.Stats].
 func (c *Client) Supervisor(ctx context.Context, n supervisor.Name) (supervisor.Info, error) {
-	if reqctx.BriefInfo(ctx) {
-		info, err := fetch[supervisor.Info](ctx, c, get("supervisors", string(n)).flag("brief", true))
-		if !errors.As(err, new(*supervisor.InvalidSpecError)) { // a node of release 0.12 refuses the parameter
-			return info, err
-		}
-	}
-	return fetch[supervisor.Info](ctx, c, get("supervisors", string(n)))
+	return fetch[supervisor.Info](ctx, c, get("supervisors", string(n)).flag("brief", reqctx.BriefInfo(ctx)))
 }
 
 // Supervisors lists all supervisors, including stopped ones.

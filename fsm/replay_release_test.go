@@ -23,7 +23,7 @@ import (
 var recorderSources = []string{"replay_record_test.go", "testdata/release/recorder_test.go"}
 
 // releasedImports gives the packages that have moved since the last release their former paths.
-var releasedImports = strings.NewReplacer("/internal/format/fastcbor", "/internal/fastcbor")
+var releasedImports = strings.NewReplacer()
 
 // The files in the directory of a releasedCode.
 const recorderProgram, generatedLogs = "recorder", "logs.gob"

@@ -18,7 +18,7 @@ import (
 	"github.com/supnode/supnode/test/expect"
 )
 
-const remedy = "node old runs supnode 0.9 or earlier, which cannot work with this release: install this release there"
+const remedy = "node old runs supnode 0.12 or earlier, which cannot work with this release: install this release there"
 
 // handshakeReply has the fields of a reply that a node of any format reads.
 type handshakeReply struct {

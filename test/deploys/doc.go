@@ -9,6 +9,6 @@
 //	go test -tags integration ./test/deploys                             # check a few quick rows
 //	go test -tags integration,release -timeout 30m ./test/deploys        # check all rows
 //	go test -tags integration ./test/deploys -rows hangs -v              # only some rows, with their output
-//	go test -tags integration ./test/deploys -release 61909fc5 -update   # record all rows of a release
+//	go test -tags integration ./test/deploys -release 24a5fdc1 -update   # record all rows of a release
 //	go test -tags integration ./test/deploys -run Django -django 90s     # the guide's files with a real app
 package deploys

@@ -7,6 +7,9 @@ import (
 	"testing"
 )
 
+// countedApart are the pages that grow with the number of problems or changes, rather than with the prose.
+var countedApart = []string{"problems.md", "changelog.md", "upgrading.md"}
+
 // A manual grows by itself, so a new passage must displace another one.
 func TestManualStaysShort(t *testing.T) {
 	t.Parallel()
@@ -14,7 +17,7 @@ func TestManualStaysShort(t *testing.T) {
 		for _, pattern := range patterns {
 			paths, _ := filepath.Glob("../../" + pattern)
 			for _, path := range paths {
-				if name := filepath.Base(path); slices.Contains(generatedPages, name) || name == "problems.md" {
+				if name := filepath.Base(path); slices.Contains(generatedPages, name) || slices.Contains(countedApart, name) {
 					continue
 				}
 				page := read(t, path)
@@ -27,12 +30,12 @@ func TestManualStaysShort(t *testing.T) {
 		return words, inExamples
 	}
 	users, examples := count("docs/*.md", "docs/start/*.md", "docs/guides/*.md", "docs/operating/*.md", "docs/reference/*.md")
-	contributors, _ := count("README.md", "CONTRIBUTING.md", "docs/internals/*.md", "test/README.md", "bench/README.md")
+	contributors, _ := count("CONTRIBUTING.md", "docs/internals/*.md", "test/README.md", "bench/README.md")
 	t.Logf("%d words for users, %d of them in examples, and %d for contributors", users, examples, contributors)
 	if users > 55_000 || examples*100 < users*15 {
 		t.Errorf("the users' pages have %d words, %d of them in examples; want at most 55,000, and 15%% in examples", users, examples)
 	}
-	if contributors > 25_000 {
-		t.Errorf("the contributors' pages have %d words, want at most 25,000", contributors)
+	if contributors > 24_000 {
+		t.Errorf("the contributors' pages have %d words, want at most 24,000", contributors)
 	}
 }

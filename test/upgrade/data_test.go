@@ -252,6 +252,9 @@ func checkFixture(ctx context.Context, t *testing.T, c *harness.Cluster, version
 	if version >= 10 {
 		checkScheduledBehavior(shell)
 	}
+	if version >= 12 {
+		checkLastingState(shell)
+	}
 }
 
 // writeFixture lets the last release store the features of every format.
@@ -308,6 +311,7 @@ func writeFixture(t *testing.T) {
 	writeRetainedKey(ctx, c, shell)
 	writePortal(ctx, c, shell, client)
 	writeScheduledBehavior(c, shell)
+	writeLastingState(c, shell)
 	expect.NoError(t, c.Node("n1").Kill())
 	pack(t, fixture(version), c)
 }

@@ -108,7 +108,7 @@ func (c *command) refuseIfStateful(ctx context.Context, k supervisor.Key) error 
 	var info supervisor.Info
 	err := c.Get(ctx, &info, url.Values{"brief": {"true"}, "state_of": {below}}, "v1", "supervisors", top)
 	switch {
-	case session.FailedWith(err, supervisor.CodeSupervisorNotFound, supervisor.CodeInvalidSpec): // the latter from release 0.12
+	case session.FailedWith(err, supervisor.CodeSupervisorNotFound):
 		return nil
 	case err == nil && info.HasState:
 		return session.UnconfirmedDeletion(k)

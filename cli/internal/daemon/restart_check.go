@@ -160,10 +160,11 @@ func CheckTakeover(file string, cfg *config.Config, version string, in io.Reader
 	if err := json.NewDecoder(io.LimitReader(in, maxCheckOutput)).Decode(&t); err != nil {
 		return fmt.Errorf("read the running node's request: %w", err)
 	}
-	if err := inplace.CheckVersion(t.Handover); t.Handover < format.Oldest { // restarted alone, it could not reach its peers
-		return fmt.Errorf("the running node is incompatible: %w; upgrade all nodes to 0.12 first, "+
-			"or install this release on all nodes and restart their services together", err)
-	} else if err != nil {
+	if t.Handover < format.Oldest { // restarted alone, it could not reach its peers
+		return errors.New("the running node is of release 0.12 or earlier; upgrade all nodes to 0.13 first, " +
+			"or install this release on all nodes and restart their services together")
+	}
+	if err := inplace.CheckVersion(t.Handover); err != nil {
 		return fmt.Errorf("the running node is incompatible: %w; restart the service instead", err)
 	}
 	if err := inplace.CheckVersion(t.Guardian); err != nil && t.Guardian != 0 {

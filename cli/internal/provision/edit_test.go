@@ -40,7 +40,10 @@ func FuzzApplyEdits(f *testing.F) {
 // testdata/COMMIT.yaml is the config file that a release wrote for the agent n2, without its link to the manual.
 // The other files of their directories have kept their format.
 func TestReleasedAgentIsMovedAndPromoted(t *testing.T) {
-	for _, release := range []string{"f01589df", "8828d402", "b492c68d", "bef91411", "91a0e387", "8812b010", "9d4ec0b4", "de3abf0d", "61909fc5"} {
+	releases := []string{
+		"f01589df", "8828d402", "b492c68d", "bef91411", "91a0e387", "8812b010", "9d4ec0b4", "de3abf0d", "61909fc5", "24a5fdc1",
+	}
+	for _, release := range releases {
 		t.Run(release, func(t *testing.T) {
 			dir := t.TempDir()
 			mustInit(t, dir, "n1=10.0.0.1 n2=10.0.0.2,n2.example.com", false)

@@ -12,8 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// OldestVersion is the oldest format.Version whose handover and guardian this binary can take over.
-const OldestVersion = format.Oldest
+// OldestVersion is the oldest format.Version whose handover and guardian this binary can take over. It
+// is below format.Oldest, because a restart in place keeps the guardian, so a node of the last release may have one.
+const OldestVersion = 10
 
 // CheckVersion returns an error unless this binary can take over from one of the given format.Version.
 func CheckVersion(version int) error {

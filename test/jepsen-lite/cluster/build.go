@@ -20,9 +20,9 @@ type Release struct {
 	Format int // the latest format that it reads
 }
 
-// LastRelease is release 0.12, the only earlier version that the tests build. The data of the releases
+// LastRelease is release 0.13, the only earlier version that the tests build. The data of the releases
 // before it is in fixtures.
-var LastRelease = Release{Commit: "61909fc5", Format: 11}
+var LastRelease = Release{Commit: "24a5fdc1", Format: 12}
 
 // ErrNoHistory is returned when a release's commit is not in the repository.
 var ErrNoHistory = errors.New("building a released version needs the project's git history")
