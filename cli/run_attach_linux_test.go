@@ -12,13 +12,11 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/supnode/supnode/cli"
 	"github.com/supnode/supnode/test/await"
-	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
 )
 
@@ -151,47 +149,15 @@ func TestJobStreamsTimeOut(t *testing.T) {
 	}
 }
 
-// The log merges stderr into stdout, which matters only if the caller keeps stdout for itself.
-func TestJobFailsIfItsLogMaySpoilRedirectedOutput(t *testing.T) {
+func TestLogOfAJobKeepsItsOutputsApart(t *testing.T) {
 	machine.SkipUnlessLong(t) // a job waits 15 seconds for its client
 	t.Parallel()
 	r := startConsoleRig(t).through(func(_ http.ResponseWriter, q *http.Request) bool {
 		q.Header.Del("Upgrade")
 		return false
 	})
-	file := func() *os.File {
-		f, err := os.Create(filepath.Join(t.TempDir(), "output"))
-		expect.NoError(t, err)
-		t.Cleanup(func() { f.Close() })
-		return f
+	out, errs := r.expect(0, nil, "run dump --wait", "/bin/sh", "-c", "printf da; echo notice >&2; echo ta")
+	if out != "data\n" || !strings.Contains(errs, "from the log") || !strings.Contains(errs, "\nnotice\n") {
+		t.Errorf("run --wait without upgrades printed %q and %q, want data on stdout and the notice on stderr", out, errs)
 	}
-	pipe := func() *os.File {
-		reader, writer, err := os.Pipe()
-		expect.NoError(t, err)
-		t.Cleanup(func() { reader.Close(); writer.Close() })
-		return writer
-	}
-	const noisy = "echo data; echo notice >&2"
-	both := file()
-	cases := map[string]struct {
-		out, errs *os.File
-		script    string
-		status    int
-	}{
-		"dump":     {file(), pipe(), noisy, 1},
-		"pipeline": {pipe(), file(), noisy, 1},
-		"together": {both, both, noisy, 0},
-		"silent":   {file(), pipe(), "true", 0},
-		"failing":  {file(), pipe(), noisy + "; exit 7", 7},
-	}
-	var jobs sync.WaitGroup
-	for name, c := range cases {
-		jobs.Go(func() {
-			args := r.args("run "+name+" --wait", "/bin/sh", "-c", c.script)
-			if status := new(cli.Program).Run(t.Context(), args, cli.IO{Out: c.out, Err: c.errs}); status != c.status {
-				t.Errorf("run %s --wait without upgrades = %d, want %d", name, status, c.status)
-			}
-		})
-	}
-	jobs.Wait()
 }

@@ -48,10 +48,14 @@ func TestSecretsCommands(t *testing.T) {
 
 	s.run(0, "sup", "stop", "web")
 	s.run(0, "sup", "stop", "nightly")
+	s.prints(0, "secrets list", "web/main, nightly/main")
+	s.prints(1, "secrets rm db", "web/main, which is stopped", "supnode rm web")
+	put(0, "hunter2", "at the next start of web/main", "--restart")
+	s.run(0, "rm", "web")
+	s.run(0, "rm", "nightly")
 	s.prints(0, "secrets rm db", "secret db deleted")
 	s.prints(2, "secrets rm backup:repository", "ends all backups")
 	s.prints(1, "secrets rm backup:repository --yes", "does not exist")
-	s.prints(1, "sup resume web", `secret "db" does not exist`)
 }
 
 func TestSecretsImport(t *testing.T) {

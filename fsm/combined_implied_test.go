@@ -11,6 +11,9 @@ var _ = addFeature(combinedFeature{
 		if c.Behavior != sup.ExecBehavior || !g.s.has(feature.CommandDefaults) {
 			return
 		}
+		if g.s.has(feature.ExplicitProjects) && g.oneIn(2) {
+			c.Scratch = []string{"/cache"}
+		}
 		if g.oneIn(2) {
 			c.SharedPaths = []string{"/srv"}
 		} else if !c.PerNode && c.Selector == nil && !c.HasNamedVolume() { // as the leader does for a host path
@@ -20,6 +23,9 @@ var _ = addFeature(combinedFeature{
 	specOptions: []func(*scenario, *sup.Spec){func(g *scenario, s *sup.Spec) {
 		if s.Name != "" && g.s.has(feature.CommandDefaults) {
 			s.Origin = &sup.Origin{Repository: oneOf(g, "", "git.test/shop"), Directory: "/shop", NamedAfterDirectory: g.oneIn(2)}
+		}
+		if s.Origin != nil && g.s.has(feature.ExplicitProjects) {
+			s.Origin.Files, s.Origin.Remotes = []string{"compose.yaml"}, []string{"git.test/shop"}
 		}
 	}},
 })

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"time"
 
@@ -44,13 +45,17 @@ func (s *State) describeSecrets(secrets []*Secret) []sup.SecretInfo {
 		byName[x.Name] = &list[i]
 	}
 	seen := map[secretUser]bool{}
-	for user := range s.secretUsers() {
+	addUser := func(user secretUser) *sup.SecretInfo {
 		info := byName[user.secret]
+		if info != nil && len(info.Users) < maxSecretUsers && !seen[user] {
+			seen[user], info.Users = true, append(info.Users, user.Key.String())
+		}
+		return info
+	}
+	for user := range s.secretUsers() {
+		info := addUser(user)
 		if info == nil {
 			continue
-		}
-		if len(info.Users) < maxSecretUsers && !seen[user] {
-			seen[user], info.Users = true, append(info.Users, user.Key.String())
 		}
 		// A secretUser without a child stands for a whole tree, so that seen also removes repeated
 		// supervisors.
@@ -58,7 +63,25 @@ func (s *State) describeSecrets(secrets []*Secret) []sup.SecretInfo {
 			seen[tree], info.Supervisors = true, append(info.Supervisors, tree.Supervisor)
 		}
 	}
+	for user := range s.stoppedSecretUsers() { // they are not among the supervisors to restart
+		addUser(user)
+	}
 	return list
+}
+
+// stoppedSecretUsers yields every mention of a secret by a spec that the resume of a stopped app would start.
+func (s *State) stoppedSecretUsers() iter.Seq[secretUser] {
+	return func(yield func(secretUser) bool) {
+		for t := range s.trees.All() {
+			if t.Stopped == nil || t.Completed { // a job that has finished is no stopped app
+				continue
+			}
+			manifest, p := s.Manifest(t.Name, 0)
+			if p == nil && !(heldSpec{of: t.Name, manifest: &manifest}).secretUsers(false, yield) {
+				return
+			}
+		}
+	}
 }
 
 // UnusedSecrets returns the generated secrets that no spec or revision names and that were created

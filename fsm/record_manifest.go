@@ -237,6 +237,9 @@ func specSize(s *sup.Spec) int64 {
 	}
 	if s.Origin != nil {
 		n += int64(len(s.Origin.Repository) + len(s.Origin.Directory))
+		for _, text := range slices.Concat(s.Origin.Files, s.Origin.Remotes) {
+			n += int64(len(text))
+		}
 	}
 	if len(s.Backups) > 0 { // variableSize allocates
 		n += int64(variableSize(reflect.ValueOf(s.Backups)))

@@ -272,7 +272,10 @@ func queryHistory(state *fsm.State, q backend.Query) (backend.Answer, error) {
 		return backend.Answer{Revisions: list}, orNil(p)
 	}
 	m, p := state.Export(q.Supervisor, *q.Revision)
-	return backend.Answer{Manifest: new(m.Escaped()), ETag: state.ETag(q.Supervisor)}, orNil(p)
+	if !m.Compose || feature.ExplicitProjects.In(state.Version()) { // until then, a project is applied without escapes
+		m = m.Escaped()
+	}
+	return backend.Answer{Manifest: &m, ETag: state.ETag(q.Supervisor)}, orNil(p)
 }
 
 func nameNotFound(name string) *sup.Problem {

@@ -21,7 +21,7 @@ func (s *server) admission() *admission.Checker {
 		Leader: n.cfg.Name, View: s.replica.FSM.View,
 		Keys: n.secrets, Ports: n.publisher, Bundles: n.bundles.Leader(s), Images: n.images.Leader(s), Nodes: n.preflight,
 		CheckRoutePorts: n.routes.CheckRoutePorts, HasValidCertificate: n.routes.HasValidCertificate,
-		CertificateHosts: n.routes.CertificateHosts,
+		CertificateHosts: n.routes.CertificateHosts, OpenBundle: n.bundles.Open, EnvFiles: n.envFiles,
 	}
 }
 

@@ -176,9 +176,9 @@ func (c ChildSpec) DiscreetArgs() []json.RawMessage {
 }
 
 // editTexts replaces each value of a command's env, and each of its arguments that is no shell script, by the
-// result of edit, which gets no variable for an argument. It writes to the array of c.Args, and skips a
-// command that lacks the marker.
-func (c *ChildSpec) editTexts(marker string, edit func(command *ExecArgs, variable, text string) string) {
+// result of edit, which gets the previous argument in place of a variable for an argument. It writes to the array
+// of c.Args, and skips a command that lacks the marker.
+func (c *ChildSpec) editTexts(marker string, edit func(command *ExecArgs, variable, previous, text string) string) {
 	next := *c
 	if c.FlatCommand != nil {
 		next = c.nested()
@@ -196,7 +196,7 @@ func (c *ChildSpec) editTexts(marker string, edit func(command *ExecArgs, variab
 	}
 	changed := false
 	for _, variable := range sortedKeys(a.Env) {
-		if text := edit(&a, variable, a.Env[variable]); text != a.Env[variable] {
+		if text := edit(&a, variable, "", a.Env[variable]); text != a.Env[variable] {
 			env[variable], changed = text, true
 		}
 	}
@@ -205,7 +205,11 @@ func (c *ChildSpec) editTexts(marker string, edit func(command *ExecArgs, variab
 		if slices.Contains(scripts, i) {
 			continue
 		}
-		switch text := edit(&a, "", arg); {
+		previous := ""
+		if i > 0 {
+			previous = a.Args[i-1]
+		}
+		switch text := edit(&a, "", previous, arg); {
 		case text == arg:
 		case i < len(listed):
 			listed[i], changed = text, true
@@ -232,6 +236,21 @@ func (j commandJSON) network() commandNetwork {
 	var n commandNetwork      // escapes, so it is declared only when needed
 	_ = json.Unmarshal(j, &n) // an invalid command does not start
 	return n
+}
+
+// UndecidedFiles returns the files of a command that do not set expand either way.
+func (c *ChildSpec) UndecidedFiles() map[string]File {
+	j := c.command()
+	if !j.mayHold(`"files"`) {
+		return nil
+	}
+	var a struct {
+		Files map[string]struct{ Expand *bool }
+	}
+	_ = json.Unmarshal(j, &a) // an invalid command does not start
+	files := j.parse().Files
+	maps.DeleteFunc(files, func(name string, _ File) bool { return a.Files[name].Expand != nil })
+	return files
 }
 
 // IsJob reports whether the child is a command with ready.exit.

@@ -19,7 +19,7 @@ type Implied struct {
 	ShutdownTimeout bool `cbor:"1,keyasint,omitempty"` // the command has 30 seconds to stop
 	InitTimeout     bool `cbor:"2,keyasint,omitempty"` // the job has an hour
 	Spread          bool `cbor:"3,keyasint,omitempty"` // the replica's selector is spread
-	// Node has the data that the container writes to a host path. The leader chooses it.
+	// Node has the data that the container writes to a host path, or reads from one. The leader chooses it.
 	Node NodeName `cbor:"4,keyasint,omitempty"`
 }
 

@@ -50,6 +50,18 @@ func (v *validator) execContainer(o *object, a *ExecArgs) {
 	}
 }
 
+func (v *validator) scratch(at string, c ChildSpec) {
+	if len(c.Scratch) > MaxVolumes {
+		v.add(at+"scratch", "too many paths: %d (the limit is %d)", len(c.Scratch), MaxVolumes)
+		return
+	}
+	for _, dir := range c.Scratch {
+		if !path.IsAbs(dir) || path.Clean(dir) == "/" || strings.Contains(dir, ":") {
+			v.add(at+"scratch", "%.200q is not the absolute path of a directory in the container, such as /var/cache", dir)
+		}
+	}
+}
+
 // healthcheck validates a probe that runs the image's HEALTHCHECK.
 func (o *object) healthcheck(set bool) {
 	switch {

@@ -33,7 +33,7 @@ const maxEnvFiles = 16
 type ExecArgs struct {
 	Command      string            `json:"command" required:"false" doc:"Absolute path of the program, a path in the bundle, or a name to look up in PATH. Outside the bundle, the node's exec.allow must permit it. With image, it is optional and replaces the entrypoint."`
 	Args         []string          `json:"args,omitempty" doc:"Command arguments."`
-	Env          map[string]string `json:"env,omitempty" doc:"Environment variables. They override env_file and the node's environment. ${NAME} stands for the entry NAME of secrets, and is percent-encoded in the user, password or query of a URL. $${ stands for ${."`
+	Env          map[string]string `json:"env,omitempty" doc:"Environment variables. They override env_file and the node's environment. ${NAME} stands for the entry NAME of secrets, and is percent-encoded in the user, password or query of a URL. $${ stands for ${, and a whole value $$NAME for $NAME."`
 	EnvFile      []string          `json:"env_file,omitempty" doc:"Absolute path of an environment file, or a list of paths, read on the node at each start. Later settings override earlier ones." want:"the path of a file, or a list of paths"`
 	Dir          string            `json:"dir,omitempty" doc:"Working directory: an absolute path or a path in the bundle. Default: the bundle, or /."`
 	StopSignal   StopSignal        `json:"stop_signal,omitempty" enum:"SIGTERM,SIGINT,SIGQUIT,SIGHUP,SIGABRT,SIGUSR1,SIGUSR2,SIGWINCH,SIGTSTP,SIGTTIN,SIGTTOU,SIGALRM,SIGPWR,SIGRTMIN+3" doc:"Signal that requests a graceful stop. Default: SIGTERM."`

@@ -25,7 +25,7 @@ type File struct {
 	From    Digest  `json:"from,omitempty" doc:"A sha256:… digest or, with the supnode command, the path of a file or directory. A bundle becomes a directory, unless its only entry is a file with the same base name." want:"a path or a sha256:… digest"`
 	Content *string `json:"content,omitempty" doc:"Text of the file."`
 	Secret  string  `json:"secret,omitempty" doc:"Name of the secret whose value is the file."`
-	Expand  bool    `json:"expand,omitempty" doc:"Replace ${NAME} by the command's environment variable. $${ stands for ${."`
+	Expand  bool    `json:"expand,omitempty" doc:"Replace ${NAME} by the command's environment variable. $${ stands for ${. A file that names one of the child's secrets in that way must set this field, even if to false."`
 	Mode    string  `json:"mode,omitempty" doc:"Permissions as an octal string. Default: \"0600\", or \"0700\" for the executable files of a directory."`
 }
 

@@ -79,7 +79,7 @@ func TestShownHasEveryField(t *testing.T) {
 	fill.All(&s, "1")
 	c.Explicit, c.ExplicitRouted = 0, explicitKnown   // as WithDefaults sets them for its route
 	s.ChildTemplate, s.Intensity.Explicit = &c, false // WithDefaults clears it
-	check(s, s.Shown(), "Children", "EmptySets")
+	check(s, s.Shown(), "Children", "EmptySets", "LacksSelector")
 }
 
 // A field that a sub-supervisor accepts by accident would be ignored silently.

@@ -80,7 +80,7 @@ func (h *Handle) startAgain(ctx context.Context, at Cluster, o Options, stopped 
 // isNewManifest reports whether o is known to be valid and to differ from all recorded revisions.
 func (h *Handle) isNewManifest(ctx context.Context, o Options) bool {
 	withDefaultNetworks := func(s Spec) Spec { // as the cluster fills them in
-		return s.WithNetworks(func(_ Key, c *ChildSpec) Network {
+		return s.Unescaped().WithNetworks(func(_ Key, c *ChildSpec) Network {
 			if c.LacksNetwork() {
 				return NetworkPrivate
 			}
@@ -108,7 +108,7 @@ func (h *Handle) isNewManifest(ctx context.Context, o Options) bool {
 // withEarlierDefaults prepares o as releases before format 12 did. The revisions that they recorded keep those defaults.
 // A revision does not name its release, so one that wrote all of them out matches too.
 func withEarlierDefaults(o Options) Spec {
-	o = o.WithNetworks(func(Key, *ChildSpec) Network { return NetworkHost })
+	o = o.Unescaped().WithNetworks(func(Key, *ChildSpec) Network { return NetworkHost })
 	o.Intensity = cmp.Or(o.Intensity, new(DefaultIntensity))
 	o, _ = o.Prepared() // the caller checks it
 	for _, c := range o.Workers(o.Name, DeclaredWorkers) {

@@ -11,11 +11,16 @@ import (
 var holdsNoData = regexp.MustCompile(`^/(dev|proc|sys|run|var/run)(/|$)|\.sock(et)?$|^/etc/(localtime|timezone)$|^/tmp/\.X11-unix(/|$)`)
 
 // HostData returns the host paths to which a container may write data, except its SharedPaths.
-func (c *ChildSpec) HostData() (paths []string) {
+func (c *ChildSpec) HostData() []string { return c.hostPaths(false) }
+
+// ReadHostData is like HostData for the paths that the container only reads.
+func (c *ChildSpec) ReadHostData() []string { return c.hostPaths(true) }
+
+func (c *ChildSpec) hostPaths(readOnly bool) (paths []string) {
 	for _, m := range c.Mounts() {
 		source := path.Clean(m.HostPath)
 		isShared := slices.ContainsFunc(c.SharedPaths, func(dir string) bool { return strings.HasPrefix(source+"/", path.Clean(dir)+"/") })
-		if path.IsAbs(source) && !m.ReadOnly && !isShared && !holdsNoData.MatchString(source) {
+		if path.IsAbs(source) && m.ReadOnly == readOnly && !isShared && !holdsNoData.MatchString(source) {
 			paths = append(paths, source)
 		}
 	}

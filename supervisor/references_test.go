@@ -58,9 +58,6 @@ func TestReferencesThatWouldBecomePasswordsAreRefused(t *testing.T) {
 		if got := fmt.Sprint(p); (p == nil) != (want == "") || !strings.Contains(got, want) || strings.Contains(got, "hunter2") {
 			t.Errorf("CheckReferences(%s) = %v, want %q", fields, p, want)
 		}
-		if s.Compose = true; s.CheckReferences(hasFromFile) != nil {
-			t.Errorf("a Compose project with %s is refused", fields)
-		}
 	}
 }
 
@@ -74,7 +71,7 @@ func TestEscapesAreRemovedOnlyWhereNoNodeDoes(t *testing.T) {
 
 // Whatever a cluster has stored, its export is accepted and means the same.
 func FuzzEscapedManifestMeansTheSame(f *testing.F) {
-	for _, text := range []string{"${PW}", "$${PW} ${A} $${A} $$${", "${A:-${B}}", "${SECRET:A}${PORT}", "$${}"} {
+	for _, text := range []string{"${PW}", "$${PW} ${A} $${A} $$${", "${A:-${B}}", "${SECRET:A}${PORT}", "$${}", "$A", "$$A", "${A}", "$$"} {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
@@ -83,6 +80,9 @@ func FuzzEscapedManifestMeansTheSame(f *testing.F) {
 		written := stored.Escaped()
 		if p := written.CheckReferences(hasFromFile); p != nil {
 			t.Errorf("the export of %q is refused: %v", text, p)
+		}
+		if why := written.Children[0].LoneVariable(); why != "" {
+			t.Errorf("the export of %q is refused: %s", text, why)
 		}
 		if changes := stored.Diff(written.Unescaped()); len(changes) > 0 {
 			t.Errorf("applying the export of %q makes the changes %v", text, changes)

@@ -11,6 +11,7 @@ import (
 // Shell syntax has no effect in a command that is not run by a shell.
 var (
 	shellVariable = regexp.MustCompile(`(?:^|[=:/,@])(\$[A-Z_][A-Z0-9_]*|\$\{\w+\}|%\(ENV_\w+\)s)`)
+	bracedText    = regexp.MustCompile(bracedReference)
 	shellOperator = regexp.MustCompile(`^(\|\|?|&&?|;|<|[12&]?>>?|2>&1)$`)
 )
 
@@ -46,7 +47,7 @@ func (c ChildSpec) shellSyntaxWarning(name string) string {
 		}
 	}
 	for _, variable := range sortedKeys(a.Env) {
-		withoutReferences := referenceText.ReplaceAllString(a.Env[variable], "x") // CheckReferences judges those
+		withoutReferences := bracedText.ReplaceAllString(a.Env[variable], "x") // CheckReferences judges those
 		if found := shellVariable.FindStringSubmatch(withoutReferences); found != nil {
 			return warn(found[1], "env."+variable)
 		}

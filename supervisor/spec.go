@@ -137,6 +137,7 @@ type ChildSpec struct {
 	Require         map[string]string `json:"require,omitempty" doc:"Tags that the node must have." cbor:"12,keyasint,omitempty"`
 	MaxPerNode      int               `json:"max_per_node,omitempty" doc:"Maximum number of the supervisor's children on the chosen node, including this one. Default: unlimited." cbor:"13,keyasint,omitempty"`
 	SharedPaths     []string          `json:"shared_paths,omitempty" doc:"Host paths that have the same contents on every node, as with NFS. A container that writes to another host path stays on one node." cbor:"1531,keyasint,omitempty" since:"12,optional" change:"set"`
+	Scratch         []string          `json:"scratch,omitempty" doc:"Paths that the container's image declares with VOLUME, and whose files may be discarded when it exits. They are on the node's disk." cbor:"1710,keyasint,omitempty" since:"13,optional" change:"set"`
 	Names           []string          `json:"names,omitempty" doc:"Global names that resolve to the child on any node." cbor:"21,keyasint,omitempty" since:"2" change:"-"`
 	Secrets         map[string]string `json:"secrets,omitempty" doc:"Secrets to deliver, as VARIABLE: SECRET. A command gets environment variables; a behavior calls Context.Secret." cbor:"210,keyasint,omitempty" since:"4"`
 	OnDisconnect    OnDisconnect      `json:"on_disconnect,omitempty" enum:"stop,keep" doc:"Action when the node loses its lease: stop (the default) kills the child and restarts it elsewhere; keep leaves a command running and waits for the node. With a named volume, keep is the default where it is supported." cbor:"120,keyasint,omitempty" since:"3"`
@@ -173,7 +174,7 @@ type ChildSpec struct {
 type Spec struct {
 	Name          Name         `json:"name,omitempty" doc:"Supervisor name, unique in the cluster. Generated if omitted at start." cbor:"1,keyasint,omitempty" change:"-"`
 	Strategy      Strategy     `json:"strategy,omitempty" enum:"one_for_one,one_for_all,rest_for_one,simple_one_for_one" doc:"Restart strategy. Default: one_for_one." cbor:"2,keyasint,omitempty" change:"-"`
-	Selector      *Selector    `json:"selector,omitempty" doc:"Node selector for the children. Default: spread for the replicas of a command, and otherwise local_first." cbor:"3,keyasint,omitempty"`
+	Selector      *Selector    `json:"selector,omitempty" doc:"Node selector for the children. Default: spread for the replicas of a command, and otherwise local_first, which in an app with a named volume prefers the node that was least loaded at its creation." cbor:"3,keyasint,omitempty"`
 	Intensity     *Intensity   `json:"restart_intensity,omitempty" doc:"Limit on the rate of restarts. Default: 3 within 5s; a top-level supervisor of commands without auto_shutdown then waits, and any other stops." cbor:"4,keyasint,omitempty"`
 	StopOrder     StopOrder    `json:"stop_order,omitempty" enum:"reverse,together" doc:"Order in which children stop: reverse (the default) stops one at a time in reverse start order; together stops them concurrently." cbor:"13,keyasint,omitempty" since:"2"`
 	AutoShutdown  AutoShutdown `json:"auto_shutdown,omitempty" enum:"never,any_significant,all_significant" doc:"When the exit of significant children stops the supervisor. Default: never." cbor:"5,keyasint,omitempty"`
@@ -184,8 +185,11 @@ type Spec struct {
 
 	Compose bool                     `json:"compose,omitempty" doc:"Follow the rules of a Compose project: a child that cannot start leaves the others running, and new volumes go to one node. Requires a top-level one_for_one supervisor." cbor:"730,keyasint,omitempty" since:"6"`
 	Backups map[ChildID]BackupPolicy `json:"backups,omitempty" doc:"How and how often each named volume is backed up, by its name. Default: daily, with the method pause." cbor:"680,keyasint,omitempty" since:"6"`
-	Origin  *Origin                  `json:"origin,omitempty" doc:"Set by supnode apply: where the files of a Compose project are kept." cbor:"1530,keyasint,omitempty" since:"12,optional" change:"-"`
+	Origin  *Origin                  `json:"origin,omitempty" doc:"Set by supnode apply: where the files of the app are kept." cbor:"1530,keyasint,omitempty" since:"12,optional" change:"-"`
 
+	// LacksSelector is set by WithDefaults for an app with a named volume. The leader then chooses the node on
+	// which a new app starts, and clears the field.
+	LacksSelector bool `json:"-" cbor:"1710,keyasint,omitempty" since:"13,optional" change:"-"`
 	// EmptySets holds the children with count 0. Prepared sets it. The cluster also keeps the
 	// declarations of a running supervisor's per-node sets here.
 	EmptySets []EmptySet `json:"-" cbor:"100,keyasint,omitempty" since:"3,optional" change:"-"`

@@ -30,6 +30,15 @@ func (c *ChildSpec) HasNamedVolume() bool {
 	return slices.ContainsFunc(c.anyCommand().volumes(), func(text string) bool { return ParseMount(text).Volume != "" })
 }
 
+func (s *Spec) hasNamedVolume() bool {
+	for _, c := range s.Workers("", DeclaredWorkers) {
+		if c.HasNamedVolume() {
+			return true
+		}
+	}
+	return false
+}
+
 // explicit returns the value of c.Explicit for a spec whose defaults are about to be filled in.
 func (c *ChildSpec) explicit() Explicit {
 	if !c.HasNamedVolume() {

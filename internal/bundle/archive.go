@@ -37,6 +37,24 @@ func Verify(archive io.Reader, want sup.Digest) (Summary, error) {
 	return s, s.check(want)
 }
 
+// ReadFiles passes the content of each regular file in an archive to visit, up to the limit on a command's files.
+func ReadFiles(archive io.Reader, visit func(content []byte)) error {
+	room := int64(sup.MaxFileBytes)
+	return walkTar(archive)(func(h *tar.Header, content io.Reader) error {
+		if h.Typeflag != tar.TypeReg {
+			return nil
+		}
+		if room -= h.Size; room < 0 {
+			return ErrFilesTooLarge
+		}
+		text, err := io.ReadAll(content)
+		if err == nil {
+			visit(text)
+		}
+		return err
+	})
+}
+
 // walkTar reads a tar archive that may be compressed.
 func walkTar(archive io.Reader) walker {
 	return func(visit visitor) error {

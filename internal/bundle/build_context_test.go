@@ -28,3 +28,12 @@ func TestBuildContextMustNotExposeACluster(t *testing.T) {
 		}
 	}
 }
+
+func TestBuildContextMustNotExposeTheBackups(t *testing.T) {
+	for ignored, want := range map[string]string{"": "add the line `ops/backup.env` to", "ops/backup.env": "<nil>", "**/*.env": "<nil>"} {
+		dir := writeTree(t, map[string]string{"app.env": "", "ops/backup.env": "", ".dockerignore": ignored})
+		if err := CheckBuildContext(dir, filepath.Join(dir, ".dockerignore")); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("with %q ignored: got %v, want %s", ignored, err, want)
+		}
+	}
+}

@@ -38,7 +38,9 @@ func TestBackupSetupExplainsFailures(t *testing.T) {
 	t.Parallel()
 	h := newBackupHosts(t, 3, debianRestic, "")
 	h.StartNodes(h.Names()...)
-	h.Contains(h.deployFiles("wal: off, typo: live"), "backups has a policy for typo")
+	h.Write("typo.yaml", filesManifest+"backups: {typo: live}\n")
+	h.Refuses("supnode apply typo.yaml", "backups.typo matches no volume")
+	h.deployFiles("wal: off")
 	if out := h.Await("supnode status", "volume shop/pgdata has no backup", "supnode backups setup"); strings.Contains(out, "shop/wal") {
 		t.Error("a volume whose backups are off is reported")
 	}

@@ -42,8 +42,7 @@ func TestJobKeepsBothOutputsAcrossARestart(t *testing.T) {
 	h := newHost(t, "n1", nil).start()
 	h.startWeb("n1", "")
 	job := exec.CommandContext(t.Context(), harness.Supnode(t), "run", "job", "--addr", h.Admin, "--wait", "--", "/bin/sh", "-c",
-		`echo one >&2; echo two; until [ -e "$0" ]; do sleep 0.05; done; echo three >&2`, h.Path("restarted"))
-	job.Env = append(os.Environ(), "CI=true", "SSH_CONNECTION=") // only a CI runner loses nothing by merged streams
+		`echo one >&2; echo two; until [ -e "$0" ]; do sleep 0.05; done; echo three >&2; echo four`, h.Path("restarted"))
 	var errs strings.Builder
 	job.Stderr = &errs
 	pipe, err := job.StdoutPipe()
@@ -53,7 +52,9 @@ func TestJobKeepsBothOutputsAcrossARestart(t *testing.T) {
 	h.CLI("nodes", "restart", "n1")
 	h.Must(os.WriteFile(h.Path("restarted"), nil, 0o600))
 	rest, _ := io.ReadAll(out)
-	if err := job.Wait(); err != nil || first+string(rest) != "two\nthree\n" || !strings.HasPrefix(errs.String(), "one\nwarning: ") {
+	err = job.Wait()
+	hasStderr := strings.HasPrefix(errs.String(), "one\nwarning: ") && strings.Contains(errs.String(), "\nthree\n")
+	if err != nil || first+string(rest) != "two\nfour\n" || !hasStderr {
 		t.Errorf("got %v, %q and %q; want each line once, and the last from the log", err, first+string(rest), &errs)
 	}
 }

@@ -35,9 +35,10 @@ type Known struct {
 	// The field compose of x-supnode overrides it.
 	Legacy       bool
 	OmitInactive bool // leave out the services of inactive profiles
-	// Version11 leaves out the fields that need cluster version 12.
-	Version11 bool
-	Origin    *sup.Origin
+	// Version12 selects the conversion of release 0.13, which writes no escapes. Version11 also leaves out the
+	// fields that need cluster version 12.
+	Version12, Version11 bool
+	Origin               *sup.Origin
 }
 
 // Result is a converted project.
@@ -132,6 +133,9 @@ func (p *Project) convert(known Known, unfit map[string]error) (*Result, error) 
 	}
 	manifest := object{{"name", c.Name}, {"selector", "spread"}, {"restart_intensity", object{{"exceeded", sup.ExceededWait}}}}
 	manifest.set("compose", !c.known.Legacy)
+	if o := known.Origin; o != nil && known.Version12 {
+		known.Origin = &sup.Origin{Repository: o.Repository, Directory: o.Directory, NamedAfterDirectory: o.NamedAfterDirectory}
+	}
 	if !known.Version11 {
 		manifest.set("origin", known.Origin)
 	}

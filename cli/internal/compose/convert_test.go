@@ -442,7 +442,7 @@ func TestLegacyProjectKeepsItsManifest(t *testing.T) {
 	must(convertText(t, string(text), Known{}, "conf/app.ini", "1", "start.sh", "2"))
 	must(0, errors.Join(os.Chmod("conf/app.ini", 0o600), os.Chmod("start.sh", 0o700)))
 	var want, got any
-	r := must(convertFile(t, "compose.yaml", Known{Legacy: true}))
+	r := must(convertFile(t, "compose.yaml", Known{Legacy: true, Version12: true}))
 	must(0, errors.Join(json.Unmarshal(released, &want), json.Unmarshal(r.Manifest, &got)))
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)

@@ -23,7 +23,7 @@ func TestCredentialsInCommandsBecomeSecrets(t *testing.T) {
 		`command: 'a ${PASS:+-p $PASS} ${NO_PASS:+-q $NO_PASS}'`:  `["a","-p","${SECRET:PASS}"]`,
 		`command: 'a $NO_PASS "$NO_PASS"'`:                        `["a",""],"init":false,"network"`,
 		`command: '${NO_PASS:-s3cret1} ${NO_PASS:-s3cret2}'`:      `["${SECRET:NO_PASS}","${SECRET:NO_PASS_}"]`,
-		`command: '$${SECRET:PASS} $PASS'`:                        `["${SECRET:PASS}","${SECRET:PASS_}"]`,
+		`command: '$${SECRET:PASS} $PASS'`:                        `["$${SECRET:PASS}","${SECRET:PASS_}"]`,
 		`command: a $ODD_PASS`:                                    "although Docker would split",
 		`command: $USE_KEY $PASS, x-supnode: {accept: [USE_KEY]}`: `["-a","-b","${SECRET:PASS}"]`,
 		`command: a $PASS, healthcheck: {test: [CMD, b, $PASS]}`:  `"ready":{"command":["b","${SECRET:PASS}"]`,

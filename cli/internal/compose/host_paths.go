@@ -38,7 +38,11 @@ func (s *service) mountHostPath(at entry, v types.ServiceVolumeConfig) {
 		return
 	case !classify.IsHostData(v):
 		v.ReadOnly = true
-	case s.namesNode(), s.accepts(hostPathsVolume):
+	case s.namesNode():
+	case s.accepts(hostPathsVolume):
+		if !s.known.Version11 && source != "/" {
+			s.sharedPaths = append(s.sharedPaths, source)
+		}
 	case s.staysWithHostPath(v):
 		s.Notes = append(s.Notes, s.Name+" stays on the node where it first finds "+source+
 			"; to choose it, set x-supnode: {selector: {node: NODE}}")

@@ -168,7 +168,7 @@ func (p *Project) load(ctx context.Context, o Options, details types.ConfigDetai
 		l.SetProjectName(cmp.Or(name, loader.NormalizeProjectName(filepath.Base(details.WorkingDir))), name != "")
 		l.Interpolate.Substitute = p.uses.Substitute
 		l.Interpolate.TypeCastMapping = maps.Clone(l.Interpolate.TypeCastMapping)
-		l.Interpolate.TypeCastMapping[tree.NewPath("services", tree.PathMatchAll, "ports", tree.PathMatchList)] = bracketIPv6
+		l.Interpolate.TypeCastMapping[tree.NewPath("services", tree.PathMatchAll, "ports", tree.PathMatchList)] = yamltree.BracketIPv6
 		l.ResolvePaths = false // a relative path is the client's, and an absolute one the node's
 		l.SkipResolveEnvironment, l.SkipResolveLabels = true, true
 		if l.Profiles = o.Profiles; len(o.Profiles) == 0 {
@@ -182,11 +182,6 @@ func (p *Project) load(ctx context.Context, o Options, details types.ConfigDetai
 	}
 	return err
 }
-
-// bareIPv6 matches a port whose address has no brackets, which the specification allows and compose-go does not.
-var bareIPv6 = regexp.MustCompile(`^([[:xdigit:]]*:[[:xdigit:]]*:[[:xdigit:]:.]*)(:[\d-]*:[^:]+)$`)
-
-func bracketIPv6(port string) (any, error) { return bareIPv6.ReplaceAllString(port, "[$1]$2"), nil }
 
 // declareVolumes adds the missing declarations of named volumes, which files for hosting panels omit.
 func (p *Project) declareVolumes() {

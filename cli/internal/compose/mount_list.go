@@ -16,6 +16,7 @@ import (
 type mountList struct {
 	mounts      []string
 	tmpfs       []string
+	sharedPaths []string
 	files       object
 	fileTargets []string       // the mounts that are not directories
 	uploaded    bundle.Summary // the total of the directories in files

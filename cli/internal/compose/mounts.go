@@ -11,6 +11,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/supnode/supnode/cli/internal/compose/cause"
+	"github.com/supnode/supnode/cli/internal/compose/classify"
 	"github.com/supnode/supnode/cli/internal/compose/keys"
 	"github.com/supnode/supnode/internal/manifest/yamlfile"
 	sup "github.com/supnode/supnode/supervisor"
@@ -29,6 +30,7 @@ func (s *service) convertMounts() {
 		}
 	}
 	s.tmpfs = slices.Clone(s.config.Tmpfs)
+	scratch := classify.Strings(s.extra["scratch"])
 	hasOwnFiles := s.extra["files"] != nil || s.extra["bundle"] != nil // they need their variables
 	s.mountsOnly = !hasOwnFiles && !s.known.Legacy && !s.known.Version11
 	for _, v := range s.config.Volumes {
@@ -40,6 +42,7 @@ func (s *service) convertMounts() {
 			s.tmpfs = append(s.tmpfs, v.Target+":mode=1777")
 		case v.Type == types.VolumeTypeVolume && v.Source != "":
 			s.mountNamed(at, v)
+		case v.Type == types.VolumeTypeVolume && slices.Contains(scratch, v.Target):
 		case v.Type == types.VolumeTypeVolume && !s.keepsAnonymous():
 			s.warn(at,
 				"%s of %s is not kept when a container exits, because the service has replicas or runs to completion",
@@ -63,11 +66,18 @@ func (s *service) convertMounts() {
 	for _, dir := range s.sourceDirs {
 		dir.convert()
 	}
+	uncovered := s.image.Uncovered(sup.ExecArgs{Volumes: s.mounts, Tmpfs: slices.Concat(s.tmpfs, scratch)})
 	if s.keepsAnonymous() {
-		for _, target := range s.image.Uncovered(sup.ExecArgs{Volumes: s.mounts, Tmpfs: s.tmpfs}) {
+		for _, target := range uncovered {
 			s.mountAnonymous(s.place("image"), target, false)
 		}
+	} else if s.inactive && !s.known.Version12 { // it runs only as a one-off command
+		s.child.set("scratch", slices.DeleteFunc(uncovered, func(path string) bool { return path == "/" }))
 	}
+	for i := 0; i < len(s.files) && !s.mountsOnly && !s.known.Version12; i++ { // otherwise mounts_only says so
+		s.files[i].value = append(s.files[i].value.(object), field{"expand", false})
+	}
+	s.child.set("shared_paths", s.sharedPaths)
 	s.child.set("files", s.files)
 	s.child.set("mounts_only", (len(s.files) > 0 || s.hasBundle) && s.mountsOnly)
 	s.child.set("volumes", s.mounts)

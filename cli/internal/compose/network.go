@@ -11,6 +11,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/compose/cause"
 	"github.com/supnode/supnode/cli/internal/compose/classify"
 	"github.com/supnode/supnode/cli/internal/compose/keys"
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 // checkNetworks refuses networks whose isolation would be lost, unless the project accepts that.
@@ -56,6 +57,9 @@ func (s *service) convertNetwork() {
 		s.convertPorts()
 		s.completeRoute()
 	case "host":
+		if !s.known.Version11 {
+			s.child.put("network", sup.NetworkHost)
+		}
 		if len(s.config.Ports) > 0 {
 			s.warn(s.place("ports"), "ports is ignored on the host's network, as in Compose")
 		}

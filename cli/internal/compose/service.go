@@ -12,6 +12,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/compose/argsecrets"
 	"github.com/supnode/supnode/cli/internal/compose/cause"
 	"github.com/supnode/supnode/cli/internal/compose/classify"
+	"github.com/supnode/supnode/cli/internal/compose/escape"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -132,6 +133,13 @@ func (s *service) convert() object {
 	s.convertRestart()
 	s.convertDependencies()
 	s.child.merge(s.extra)
+	if !s.known.Version12 && s.extra["args"] == nil { // those of x-supnode are written as in a manifest
+		args, warning := escape.Args(s.child, s.config)
+		s.child.set("args", args)
+		if warning != "" {
+			s.advise(s.place("command"), "%s", warning)
+		}
+	}
 	return s.child
 }
 

@@ -134,6 +134,7 @@ func (c *command) apply() *cobra.Command {
 	cmd.Flags().BoolVar(&build, "build", false, "build a Compose project's images again")
 	cmd.MarkFlagsMutuallyExclusive("pull", "keep-images")
 	c.addComposeFlags(cmd)
+	c.origin.AddFlags(cmd)
 	cmd.Flags().BoolVar(&newVolumes, "new-volumes", false, "allow a new, empty volume to replace an existing mount")
 	cmd.Flags().StringVar(&ifMatch, "if-match", "", "fail if the supervisor was edited after --dry-run or sup export printed this `etag`")
 	c.AddClientFlags(cmd)

@@ -7,12 +7,14 @@ import (
 
 	"github.com/supnode/supnode/cli/internal/compose"
 	"github.com/supnode/supnode/cli/internal/compose/grouping"
+	"github.com/supnode/supnode/cli/internal/origin"
 	"github.com/supnode/supnode/cli/internal/session"
 )
 
 type command struct {
 	*session.Session
-	compose  compose.Options   // from the flags
+	compose  compose.Options // from the flags
+	origin   origin.Options
 	deployed grouping.Deployed // nil unless the command uses a cluster
 }
 

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/cli/internal/compose"
-	"github.com/supnode/supnode/cli/internal/compose/localdir"
 	"github.com/supnode/supnode/cli/internal/compose/masks"
 	"github.com/supnode/supnode/cli/internal/eventline"
 	"github.com/supnode/supnode/cli/internal/session"
@@ -40,6 +39,13 @@ func (c *command) preview(ctx context.Context, cl *httpclient.Client, f *applied
 	p := f.project
 	if p == nil {
 		defer upload.ShowPulls(ctx, c.Session, f.manifest.body())()
+		plain := f.manifest.body()
+		if f.manifest.part = c.origin.AddTo(plain, f.File); f.manifest.part != nil {
+			if err := f.ask(ctx, cl, true); !isTooOld(err) {
+				return err
+			}
+		}
+		f.manifest.part = plain
 		return f.ask(ctx, cl, true)
 	}
 	if !c.JSON() {
@@ -48,18 +54,16 @@ func (c *command) preview(ctx context.Context, cl *httpclient.Client, f *applied
 			fmt.Fprintf(c.Err, "%s is merged into it\n", file)
 		}
 	}
+	origin, err := c.origin.OfProject(p.loaded, p.options.Files)
+	if err != nil {
+		return err
+	}
 	current, err := session.Fetch(ctx, c.Session, session.With((*api.Client).Supervisor, supervisor.Name(f.Supervisor)))
 	if err != nil && !session.FailedWith(err, supervisor.CodeSupervisorNotFound) {
 		return err
 	}
 	p.known.Legacy = err == nil && !current.Compose
-	p.known.NewVolumes = f.newVolumes
-	origin, originErr := localdir.Origin(p.loaded.Dir())
-	if originErr != nil {
-		return originErr
-	}
-	origin.NamedAfterDirectory = p.loaded.NamedAfterDirectory()
-	p.known.Origin = origin
+	p.known.NewVolumes, p.known.Origin = f.newVolumes, origin
 	if f.newVolumes && err == nil {
 		if p.known.Uploads, err = c.deployedUploads(ctx, current.Name); err != nil {
 			return err
@@ -97,12 +101,14 @@ func isTooOld(err error) bool {
 func (c *command) askWithFallback(ctx context.Context, cl *httpclient.Client, f *applied) error {
 	p := f.project
 	switch err := f.ask(ctx, cl, true); {
+	case !p.known.Version12 && isTooOld(err):
+		p.known.Version12 = true
 	case !p.known.Version11 && isTooOld(err):
 		p.known.Version11 = true
 	case !p.known.Legacy && isTooOld(err):
 		p.known.Legacy = true
-	case p.known.Legacy && f.Refused != "" && p.known.Images == nil && len(f.Images) > 0:
-		p.known.Images = f.Images // the cluster cannot tell that it is a project, and may want volumes for the images' paths
+	case f.Refused != "" && p.known.Images == nil && len(f.Images) > 0:
+		p.known.Images = f.Images // the cluster may want volumes for the images' paths
 	case err == nil && f.Refused == "", !p.omitInactive(cmp.Or(f.Refused, fmt.Sprint(err))):
 		return err
 	}

@@ -44,6 +44,7 @@ func Child(ch supervisor.ChildInfo) [][2]string {
 		{"on disconnect", onDisconnect(ch)},
 		{"requires", Tags(ch.Require)},
 		{"shared paths", strings.Join(ch.SharedPaths, " ")},
+		{"scratch", strings.Join(ch.Scratch, " ")},
 		{"names", strings.Join(ch.Names, " ")},
 		{"secrets", Tags(ch.Secrets)},
 		{"replica of", string(ch.ReplicaOf) + When(ch.PerNode, " (per node)")},

@@ -50,8 +50,8 @@
 //     for a slow producer. Input from a terminal needs -i with both commands.
 //   - If the connection is lost before the end of the input, the job is killed rather than given a
 //     truncated script. After that it continues, and the rest of its output comes from the log, as
-//     all of it does behind a proxy that passes no upgrades. The log merges stderr into stdout, so the
-//     status is then 1 if stdout alone goes to a file or a pipeline.
+//     all of it does behind a proxy that passes no upgrades. The log keeps the two outputs apart. If it
+//     has not, as on a node of release 0.13, the status is 1 if they go to different files or pipes.
 //   - With --tty but no -i, and with --stdin-open or "--restart transient", input is refused and all
-//     output comes from the log.
+//     output comes from the log, as stdout.
 package runcmd

@@ -81,21 +81,21 @@ type notAttachedError struct{ error }
 func (e notAttachedError) Unwrap() error { return e.error }
 
 // attachJob connects this command's streams to a job that has started, and returns how many bytes of
-// output it has printed. With -o json, all of them go to stderr.
-func (c *command) attachJob(ctx context.Context, k supervisor.Key, input *jobInput) (printed int, err error) {
+// each output it has printed. With -o json, all of them go to stderr.
+func (c *command) attachJob(ctx context.Context, k supervisor.Key, input *jobInput) (printed byteCounts, err error) {
 	carrier, err := c.OpenConsole(ctx, k, console.ExecRequest{Attach: true})
 	if err != nil {
-		return 0, notAttachedError{err}
+		return printed, notAttachedError{err}
 	}
 	out, errs := eventline.ForLog(c.jobOutput()), eventline.ForLog(c.Err)
 	var mu sync.Mutex // guards the screens, printed and over
 	over := false
-	counted := func(to io.Writer) writerFunc {
+	counted := func(to io.Writer, count *int) writerFunc {
 		return func(p []byte) (int, error) {
 			mu.Lock()
 			defer mu.Unlock()
 			n, err := to.Write(p)
-			printed += n
+			*count += n
 			return n, err
 		}
 	}
@@ -110,7 +110,7 @@ func (c *command) attachJob(ctx context.Context, k supervisor.Key, input *jobInp
 			fmt.Fprintf(errs, "supnode: closed the job's stdin after %s without input; -i keeps it open\n", inputIdleTimeout)
 		}
 	}
-	_, err = console.Client{In: input, Out: counted(out), Err: counted(errs)}.Run(ctx, carrier)
+	_, err = console.Client{In: input, Out: counted(out, &printed.stdout), Err: counted(errs, &printed.stderr)}.Run(ctx, carrier)
 	if errors.Is(err, console.ErrLost) {
 		err = errors.New("the connection to the node was lost")
 	}

@@ -30,7 +30,7 @@ const removeWithin = time.Minute
 // A one-off command takes these fields of a child's spec, and all fields of its command except those
 // that describe the child's own program.
 var (
-	inheritedFields = []string{"secrets", "require", "selector", "shared_paths"}
+	inheritedFields = []string{"secrets", "require", "selector", "shared_paths", "scratch"}
 	programFields   = []string{"command", "args", "ready", "liveness", "watchdog", "normal_exit", "stdin_open", "tty",
 		"stop_signal", "stop_signal_to", "container_port", "attach", "terminal", "replaces"}
 )
@@ -124,13 +124,12 @@ func (f *childFlags) inheritSurroundings(app string, source supervisor.ChildSpec
 	}
 }
 
-// asWritten adds the escapes that the export of a Compose project lacks, because a one-off command is no part
-// of the project. A cluster that has not been upgraded may have a leader that would not remove them.
+// asWritten adds the escapes that the export of a Compose project lacks at cluster version 12, because a one-off
+// command is no part of the project. An earlier cluster may have a leader that would not remove them.
 func asWritten(manifest supervisor.Spec, version int) supervisor.Spec {
-	if !manifest.Compose || !feature.CommandDefaults.In(version) {
+	if !manifest.Compose || !feature.CommandDefaults.In(version) || feature.ExplicitProjects.In(version) {
 		return manifest
 	}
-	manifest.Compose = false
 	return manifest.Escaped()
 }
 

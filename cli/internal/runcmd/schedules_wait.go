@@ -55,7 +55,7 @@ func (c *command) runAndWait(ctx context.Context, k supervisor.Key) error {
 		return err
 	}
 	if len(run.LoggedAttempts()) > 0 {
-		_, err = c.printOutput(ctx, httpclient.LogQuery{Supervisor: string(k.Supervisor), Child: string(k.Child), Run: id}, 0)
+		_, err = c.printOutput(ctx, httpclient.LogQuery{Supervisor: string(k.Supervisor), Child: string(k.Child), Run: id}, byteCounts{})
 	} else if run.Attempts > 0 {
 		err = errNoAttemptLog
 	}

@@ -33,6 +33,8 @@ type LogPiece struct {
 	Note        string
 	Node        sup.NodeName // where Data was read
 	Incarnation uint64       // that ran there
+	Split       bool         // the stream of every byte of Data is known
+	Stderr      [][2]int     // with Split, the start and end of each part of Data from stderr
 	// After is the position at which to resume. If it is empty, the previous position still
 	// applies.
 	After string

@@ -25,12 +25,14 @@ type LogQuery struct {
 
 // LogRecord is a chunk of output, a note for the reader or a keepalive.
 type LogRecord struct {
-	Data        []byte `json:"data,omitempty"`
-	Note        string `json:"note,omitempty"`
-	Alive       bool   `json:"alive,omitempty"`
-	Node        string `json:"node,omitempty"`
-	Incarnation uint64 `json:"incarnation,omitempty"`
-	After       string `json:"after,omitempty"`
+	Data        []byte   `json:"data,omitempty"`
+	Split       bool     `json:"split,omitempty"`  // the stream of every byte of Data is known
+	Stderr      [][2]int `json:"stderr,omitempty"` // with Split, the start and end of each part of Data from stderr
+	Note        string   `json:"note,omitempty"`
+	Alive       bool     `json:"alive,omitempty"`
+	Node        string   `json:"node,omitempty"`
+	Incarnation uint64   `json:"incarnation,omitempty"`
+	After       string   `json:"after,omitempty"`
 }
 
 // Logs calls take for each log record, failing over between addresses. It returns nil at the end of

@@ -141,16 +141,18 @@ func (p *parser) entry() (entry, why string) {
 	case slices.Contains(sup.ReservedEnv, name):
 		return "", name + " is set by supnode; use another name"
 	}
-	value = bytes.TrimLeft(value, blank)
-	if len(value) == 0 || value[0] != '\'' && value[0] != '"' {
+	trimmed := bytes.TrimLeft(value, blank)
+	if len(trimmed) == 0 || trimmed[0] != '\'' && trimmed[0] != '"' {
 		return name + "=" + p.unquoted(value), ""
 	}
-	text, why := p.quoted(value)
+	text, why := p.quoted(trimmed)
 	return name + "=" + text, why
 }
 
 // maxEnvWarnings limits the warnings per file.
 const maxEnvWarnings = 10
+
+const warnComment = "the text after # is part of the value; put the comment on its own line or quote the value"
 
 const warnExpansion = "variables, commands and ~ are not expanded; use single quotes if the text is meant literally"
 
@@ -169,10 +171,12 @@ func (p *parser) unquoted(line []byte) string {
 		value = append(value, line[:len(line)-1]...)
 		line = p.take(lineEnd(p.rest))
 	}
-	value = bytes.Trim(append(value, line...), blank)
+	value = append(value, line...)
+	hasComment := envComment.Match(bytes.TrimRight(value, blank))
+	value = bytes.Trim(value, blank)
 	switch {
-	case envComment.Match(value):
-		p.warning = "the text after # is part of the value; put the comment on its own line or quote the value"
+	case hasComment:
+		p.warning = warnComment
 	case bytes.ContainsRune(value, '\\'):
 		p.warning = "backslashes are kept, whereas systemd treats them as escapes; quote the value"
 	case envExpansion.Match(value):

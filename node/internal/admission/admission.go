@@ -2,6 +2,7 @@ package admission
 
 import (
 	"context"
+	"os"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/container/podman"
@@ -33,6 +34,10 @@ type Checker struct {
 
 	Bundles interface {
 		Prefetch(context.Context, []fsm.Start)
+	}
+	OpenBundle func(context.Context, sup.Digest) (*os.File, error)
+	EnvFiles   interface {
+		FindComment(ctx context.Context, nodes []*fsm.Node, paths []string) (EnvComment, bool)
 	}
 	Images interface {
 		Pin(context.Context, sup.Spec) (sup.Spec, *sup.Problem)
@@ -72,6 +77,10 @@ type candidate struct {
 	mode      Mode
 	returning bool // the manifest includes the dynamic children that a start brings back
 
+	isEarlierProject bool               // see restateEarlierProject
+	hasBareTemplate  bool               // the child is made from a template that leaves the whole command to the request
+	loneVariables    map[sup.Key]string // the refusals that apply to these workers if they are new or changed
+
 	starts    []fsm.Start
 	hasStarts bool
 	current   map[sup.Key]declaration     // see deployed
@@ -82,6 +91,7 @@ type candidate struct {
 func (c *Checker) Admit(ctx context.Context, cmd fsm.Command, mode Mode) Result {
 	r := &candidate{Checker: c, Result: Result{Command: cmd}, mode: mode}
 	c.View(func(s *fsm.State) { r.Intent = s.Intent(&r.Command) })
+	r.hasBareTemplate = r.Made && r.templateArgs() == 0
 	if r.Kind != 0 {
 		r.Problem = r.run(ctx, checks)
 	}
@@ -98,7 +108,8 @@ func (c *Checker) Admit(ctx context.Context, cmd fsm.Command, mode Mode) Result 
 func (c *Checker) Resolve(ctx context.Context, manifest sup.Spec) *sup.Spec {
 	r := &candidate{Checker: c, Result: Result{Command: fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: manifest}}}, mode: Drift}
 	r.Spec = &manifest
-	_ = r.run(ctx, []check{(*candidate).resolveNetworks, (*candidate).keepSelectors, (*candidate).placeWriters}) // a refusal is a difference
+	resolving := []check{(*candidate).resolveNetworks, (*candidate).keepSelectors, (*candidate).placeWriters, (*candidate).placeReaders}
+	_ = r.run(ctx, resolving) // a refusal is a difference
 	return r.Spec
 }
 

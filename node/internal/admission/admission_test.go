@@ -1,12 +1,18 @@
 package admission
 
 import (
+	"archive/tar"
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/container/podman"
@@ -104,7 +110,27 @@ func (w *world) Unfit(_ context.Context, starts []fsm.Start) []bool {
 }
 
 func (w *world) checker() *Checker {
-	return &Checker{Leader: "n1", View: func(read func(*fsm.State)) { read(w.state) }, Keys: w, Ports: w, Bundles: w, Images: w, Nodes: w}
+	return &Checker{Leader: "n1", View: func(read func(*fsm.State)) { read(w.state) }, Keys: w, Ports: w, Bundles: w, Images: w, Nodes: w,
+		EnvFiles: w, OpenBundle: w.openBundle}
+}
+
+func (w *world) FindComment(_ context.Context, nodes []*fsm.Node, paths []string) (EnvComment, bool) {
+	if len(nodes) == 0 || !strings.Contains(paths[0], "commented") {
+		return EnvComment{}, false
+	}
+	return EnvComment{Node: nodes[0].Name, Path: paths[0], Line: 3}, true
+}
+
+// openBundle returns an archive with a file that refers to the variable PW.
+func (w *world) openBundle(context.Context, sup.Digest) (*os.File, error) {
+	var archive bytes.Buffer
+	entries := tar.NewWriter(&archive)
+	name := filepath.Join(w.t.TempDir(), "bundle")
+	err := errors.Join(entries.AddFS(fstest.MapFS{"a.conf": {Data: []byte("requirepass ${PW}")}}), entries.Close())
+	if err := errors.Join(err, os.WriteFile(name, archive.Bytes(), 0o600)); err != nil {
+		w.t.Fatal(err)
+	}
+	return os.Open(name)
 }
 
 func newWorld(t *testing.T) *world { return newWorldOf(t, format.Version) }
@@ -375,6 +401,9 @@ func TestCreationOnlyWarnsOfHostCommand(t *testing.T) {
 func (w *world) Inspect(image sup.Image) (podman.Image, bool) {
 	if strings.HasPrefix(string(image), "postgres") {
 		return podman.Image{Entrypoint: "entrypoint.sh", CmdWords: []string{"postgres"}, Config: sup.ImageConfig{Volumes: []string{"/data"}}}, true
+	}
+	if strings.HasPrefix(string(image), "java") {
+		return podman.Image{Config: sup.ImageConfig{Volumes: []string{"/tmp", "/var/tmp"}}}, true
 	}
 	if strings.HasPrefix(string(image), "python") {
 		return podman.Image{CmdWords: []string{"python", "app.py"}}, true

@@ -13,20 +13,14 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// checkCommandLines refuses a new or changed command that would run with a false password, or beside its
-// replacement. The services of a Compose project are containers, and Compose has its own interpolation.
+// checkCommandLines refuses a new or changed command that would run with a false password, or beside its replacement.
 func (r *candidate) checkCommandLines(context.Context) *sup.Problem {
-	if !r.isWritten() || r.mode == Drift || r.Spec.Compose {
+	if !r.isWritten() || r.mode == Drift {
 		return nil
 	}
-	checked := map[sup.Key]bool{}
-	for _, d := range declarations(r.Spec) {
-		if checked[d.key] || d.spec.Behavior != sup.ExecBehavior {
-			continue
-		}
-		checked[d.key] = true
-		command, _ := sup.ParseExecArgs(d.spec.SpawnArgs())
-		why := cmp.Or(literalSecret(d, command), emptySecret(d, command), unstoppable(d, command))
+	for _, d := range distinctCommands(r.Spec) {
+		command := d.command()
+		why := cmp.Or(r.loneVariables[d.key], literalSecret(d, command), emptySecret(d, command), unstoppable(d, command))
 		if why != "" && !r.isUnchanged(d) {
 			return refuse(d.key, why)
 		}
@@ -48,7 +42,8 @@ func literalSecret(d declaration, command sup.ExecArgs) string {
 	find := func(text string) (reference, name, stored string) {
 		for _, m := range foreignReference.FindAllStringSubmatch(text, -1) {
 			name = cmp.Or(m[2:]...)
-			if stored = cmp.Or(d.spec.Secrets[name], command.ArgSecrets[name]); stored != "" {
+			wasEscaped := text == "$"+name // otherwise it is a lone variable
+			if stored = cmp.Or(d.spec.Secrets[name], command.ArgSecrets[name]); stored != "" && !wasEscaped {
 				return m[1], name, stored
 			}
 		}

@@ -22,7 +22,7 @@ func TestSecretNeverArrivesAsItsReference(t *testing.T) {
 		argument + `"command": "/bin/sh", "args": ["-c", "db -p \"${SECRET:PWD}\""]`: {"add PWD to arg_secrets"},
 		argument + `"command": "/bin/sh", "args": ["-c", "db -p \"${PW}\""]`:         {"from arg_secrets to secrets"},
 
-		variable + `"command": "/db", "env": {"A": "$PWD", "B": "$2a$PW", "C": "${PW}", "D": "$${PW}"}`: nil,
+		variable + `"command": "/db", "env": {"A": "$PWD/a", "B": "$2a$PW", "C": "${PW}", "D": "$${PW}"}`: nil,
 		variable + `"command": "/bin/sh", "args": ["-c", "$PW"]`:                                        nil,
 		variable + `"command": "/bin/sh", "args": ["-c", "db -p ${PW} ${SECRET:2}"]`:                    nil,
 		variable + `"command": "/bin/su", "args": ["app", "-c", "db -p $PW"]`:                           nil,

@@ -64,24 +64,31 @@ func (w *world) child(id sup.ChildID) *fsm.Child {
 }
 
 func TestImageVolumeMustBeCovered(t *testing.T) {
-	both := []string{"`volumes: [db-data:/data]`", "`tmpfs: [/data]`"}
+	both := []string{"`volumes: [db-data:/data]`", "`scratch: [/data]`", "`tmpfs: [/data]`"}
 	for fields, want := range map[string][]string{
-		`"init": true`:                                    both,
-		`"volumes": ["v:/data/sub"]`:                      both,
-		`"count": 2`:                                      {"run one copy"},
-		`"volumes": ["v:/data"]`:                          nil,
-		`"volumes": ["v:/link"]`:                          nil,
-		`"tmpfs": ["/data:size=1m"]`:                      nil,
-		`"restart": "transient", "ready": {"exit": true}`: nil,
-		`"schedule": {"every": "1h"}`:                     nil,
-		`"restart": "temporary", "attach": "optional"`:    nil,
+		`"init": true`:                     both,
+		`"volumes": ["v:/data/sub"]`:       both,
+		`"count": 2`:                       {"run one copy"},
+		`"volumes": ["v:/data"]`:           nil,
+		`"volumes": ["v:/link"]`:           nil,
+		`"tmpfs": ["/data:size=1m"]`:       nil,
+		`"scratch": ["/data"], "count": 2`: nil,
+
+		`"restart": "transient", "ready": {"exit": true}`:   both,
+		`"schedule": {"every": "1h"}, "args": ["postgres"]`: both,
+		`"restart": "temporary", "attach": "optional"`:      both,
+
+		`"restart": "transient", "ready": {"exit": true}, "command": "psql"`: nil,
+		`"schedule": {"every": "1h"}, "args": ["pg_dump"]`:                   nil,
+		`"restart": "temporary", "attach": "optional", "args": ["psql"]`:     nil,
 	} {
 		w := newWorld(t)
 		w.wantRefusal(fields, w.childOf(`"image": "postgres", `+fields), want...)
 	}
 	w := newWorld(t)
 	w.wantRefusal("a template", pool(workerOf("db postgres -")), "run one copy")
-	w.wantRefusal("replicas of a service", w.manifestOf(`"compose": true, "children": [{"id": "db", "image": "postgres", "count": 2}]`))
+	w.wantRefusal("replicas of a service", w.project(`{"id": "db", "image": "postgres", "count": 2}`), "x-supnode")
+	w.wantRefusal("temporary directories", w.childOf(`"image": "java"`))
 
 	const deployed = `"network": "private", "image": "postgres@` + sup.DigestPrefix + `0000000000000000000000000000000000000000000000000000000000000000"`
 	w.deployAsBefore(w.childOf(deployed))
@@ -179,23 +186,6 @@ func TestNextApplyTakesTheNewDefaultsWithoutRestart(t *testing.T) {
 	if changes, p := w.state.Changes(&again); len(changes) > 0 || p != nil {
 		t.Errorf("the export %s changes %+v, %v; want nothing", export, changes, p)
 	}
-}
-
-func TestProjectNamedAfterItsDirectoryCannotReplaceAnother(t *testing.T) {
-	w := newWorld(t)
-	from := func(repository, dir string, byDirectory bool) fsm.Command {
-		cmd := w.childOf(`"command": "/db"`)
-		cmd.ApplyManifest.Spec.Origin = &sup.Origin{Repository: repository, Directory: dir, NamedAfterDirectory: byDirectory}
-		return cmd
-	}
-	w.deploy(w.childOf(`"command": "/db"`))
-	w.deploy(from("git.test/shop/deploy", "/ci/deploy", true))
-	w.deploy(w.childOf(`"command": "/db", "args": ["keeps-the-record"]`))
-	w.wantRefusal("another repository", from("git.test/blog/deploy", "/ci/deploy", true), "git.test/shop/deploy", "-p NEW_NAME")
-	w.wantRefusal("another directory", from("", "/blog/deploy", true), "-p NEW_NAME")
-	w.wantRefusal("another checkout", from("git.test/shop/deploy", "/home/deploy", true))
-	w.deploy(from("", "/moved/deploy", false))
-	w.wantRefusal("the moved project", from("", "/moved/deploy", true))
 }
 
 func TestNewSingleRunMustNotBeInThePast(t *testing.T) {

@@ -2,6 +2,7 @@ package admission
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/supnode/supnode/fsm"
 	sup "github.com/supnode/supnode/supervisor"
@@ -16,7 +17,9 @@ func (r *candidate) isWritten() bool {
 	case c.ApplyManifest != nil:
 		return c.ApplyManifest.Scaled == nil
 	case c.StartChild != nil:
-		return c.StartChild.Spec != nil
+		return c.StartChild.Spec != nil || r.hasBareTemplate
+	case c.Activate != nil:
+		return r.hasBareTemplate
 	default:
 		return c.StartSupervisor != nil
 	}
@@ -32,18 +35,63 @@ func (r *candidate) setSpec(spec sup.Spec) {
 	case c.ApplyManifest != nil:
 		c.ApplyManifest = new(*c.ApplyManifest)
 		c.ApplyManifest.Spec = spec
+	case c.StartChild != nil && r.Made:
+		args := r.appendedArgs()
+		c.StartChild = new(*c.StartChild)
+		c.StartChild.Args = args
 	case c.StartChild != nil:
 		c.StartChild = new(*c.StartChild)
 		c.StartChild.Spec = &spec.Children[0]
+	case c.Activate != nil && r.Made:
+		args := r.appendedArgs()
+		c.Activate = new(*c.Activate)
+		c.Activate.Args = args
 	}
+}
+
+// templateArgs returns how many arguments of a child that is made from a template come from that template.
+func (r *candidate) templateArgs() int {
+	all := len(r.Spec.Children[0].Args)
+	if c := r.Command.StartChild; c != nil {
+		return all - len(c.Args)
+	}
+	return all - len(r.Command.Activate.Args)
+}
+
+// appendedArgs returns the other arguments of such a child.
+func (r *candidate) appendedArgs() (args [][]byte) {
+	for _, arg := range r.Spec.Children[0].Args[r.templateArgs():] {
+		args = append(args, arg)
+	}
+	return args
 }
 
 // A declaration is a worker in a manifest. The replicas of a set share a key.
 type declaration struct {
-	key        sup.Key
-	spec       *sup.ChildSpec
-	selector   sup.Selector // its own, or the one that it inherits
-	replicated bool         // several copies of it can run
+	key         sup.Key
+	spec        *sup.ChildSpec
+	selector    sup.Selector // its own, or the one that it inherits
+	replicated  bool         // several copies of it can run
+	hasSelector bool         // the manifest gives it a selector other than the default of its kind of app
+	isEmptySet  bool
+}
+
+// command returns the command of a worker as it is started.
+func (d declaration) command() sup.ExecArgs {
+	command, _ := sup.ParseExecArgs(d.spec.SpawnArgs())
+	return command
+}
+
+func compareKeys(a, b declaration) int { return cmp.Compare(a.key.String(), b.key.String()) }
+
+// distinctCommands returns the commands of a manifest, with one for each replica set.
+func distinctCommands(manifest *sup.Spec) []declaration {
+	seen := map[sup.Key]bool{}
+	return slices.DeleteFunc(declarations(manifest), func(d declaration) bool {
+		isRepeated := seen[d.key]
+		seen[d.key] = true
+		return isRepeated || d.spec.Behavior != sup.ExecBehavior
+	})
 }
 
 // declarations returns the workers of a prepared manifest, including templates and sets without replicas.
@@ -52,10 +100,16 @@ func declarations(manifest *sup.Spec) []declaration {
 }
 
 func appendDeclarations(all []declaration, n sup.Name, s *sup.Spec, above declaration) []declaration {
+	usual := sup.SelectLocalFirst
+	if s.Compose {
+		usual = sup.SelectSpread
+	}
+	above.hasSelector = above.hasSelector || s.Selector != nil && s.Selector.Kind != usual
 	add := func(c *sup.ChildSpec, replicated bool) {
 		d := declaration{
 			key: sup.Key{Supervisor: n, Child: c.ManifestID()}, spec: c,
 			selector: *cmp.Or(c.OwnSelector(), s.Selector, &above.selector), replicated: replicated || above.replicated,
+			hasSelector: above.hasSelector || c.Selector != nil, isEmptySet: above.isEmptySet,
 		}
 		if c.Supervisor != nil {
 			all = appendDeclarations(all, n.Sub(c.ID), c.Supervisor, d)
@@ -71,11 +125,12 @@ func appendDeclarations(all []declaration, n sup.Name, s *sup.Spec, above declar
 		c := &s.Children[i]
 		add(c, c.PerNode || copies[c.ManifestID()] > 1)
 	}
-	for i := range s.EmptySets {
-		add(&s.EmptySets[i].Spec, true)
-	}
 	if s.ChildTemplate != nil {
 		add(s.ChildTemplate, true)
+	}
+	above.isEmptySet = true
+	for i := range s.EmptySets {
+		add(&s.EmptySets[i].Spec, true)
 	}
 	return all
 }

@@ -14,6 +14,9 @@
 // Checker.Unfit. If the check needs something from the node, add a field to Checker and set it in
 // node/server_admission.go.
 //
+// A check judges the child, never the kind of request that brings it. If it refuses an unsafe child, add that child
+// to TestEveryPathRefusesAnUnsafeChild.
+//
 // In admission_test.go, declare a fault, make world cause it, and add it to symptoms and to the list
 // in TestEveryRequestPassesEveryCheck. Mark it exempt in the routes that it does not concern.
 package admission

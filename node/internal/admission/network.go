@@ -23,7 +23,7 @@ func (r *candidate) resolveNetworks(context.Context) (p *sup.Problem) {
 			return ""
 		case c.HasOwnNetwork(): // it has container_port
 			return sup.NetworkPrivate
-		case !hasDefault || r.Spec.Compose: // the conversion of a Compose file names every private network
+		case !hasDefault:
 			return ""
 		}
 		if was, isDeployed := r.deployed()[k]; isDeployed && was.spec.LacksNetwork() && p == nil {

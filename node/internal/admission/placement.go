@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -46,15 +47,15 @@ func (d declaration) couldLeaveData() bool {
 }
 
 // placeWriters keeps each container that writes to a host path on one node, or refuses it. The services of a
-// Compose project share a volume for that purpose.
+// Compose project share a volume for that purpose, unless they have accepted that they move.
 func (r *candidate) placeWriters(ctx context.Context) *sup.Problem {
-	if !r.isWritten() || r.Spec.Compose || !slices.ContainsFunc(declarations(r.Spec), declaration.couldLeaveData) {
+	if !r.isWritten() || r.isEarlierProject || !slices.ContainsFunc(declarations(r.Spec), declaration.couldLeaveData) {
 		return nil
 	}
 	spec := r.Spec.Clone()
 	all := declarations(&spec)
 	for i, d := range all {
-		if !d.couldLeaveData() {
+		if !d.couldLeaveData() || r.hasAcceptedMoves(d) {
 			continue
 		}
 		node, p := r.nodeOfWriter(ctx, d, all)
@@ -66,6 +67,12 @@ func (r *candidate) placeWriters(ctx context.Context) *sup.Problem {
 	}
 	r.setSpec(spec)
 	return nil
+}
+
+// hasAcceptedMoves reports whether a writer is a deployed service for which release 0.13 has stored no shared_paths.
+func (r *candidate) hasAcceptedMoves(d declaration) bool {
+	was, isDeployed := r.deployed()[d.key]
+	return r.Spec.Compose && isDeployed && was.couldLeaveData() && slices.Equal(was.spec.HostData(), d.spec.HostData())
 }
 
 // nodeOfWriter returns the node that has, or is to get, the data of d. all has the workers of the request.
@@ -81,7 +88,7 @@ func (r *candidate) nodeOfWriter(ctx context.Context, d declaration, all []decla
 	})
 	hasWritten := isDeployed && writesToAny(was, d.spec.HostData())
 	switch {
-	case d.replicated:
+	case d.replicated || r.Made:
 		return "", refuseWriter(d, current, "its copies can run on several nodes")
 	case hasWritten && (was.selector.Pinned() || was.spec.HasNamedVolume()) && current != "" && records:
 		return current, nil
@@ -108,10 +115,16 @@ func refuseWriter(d declaration, node sup.NodeName, why string) *sup.Problem {
 // writesToAny reports whether a worker writes to a host path that is one of paths, or above or below one.
 func writesToAny(d declaration, paths []string) bool {
 	return slices.ContainsFunc(d.spec.Mounts(), func(m sup.Mount) bool {
-		own := strings.TrimSuffix(m.HostPath, "/") + "/"
-		return m.HostPath != "" && !m.ReadOnly && slices.ContainsFunc(paths, func(other string) bool {
-			return strings.HasPrefix(own, other+"/") || strings.HasPrefix(other+"/", own)
-		})
+		return m.HostPath != "" && !m.ReadOnly && overlapsAny(m.HostPath, paths)
+	})
+}
+
+// overlapsAny reports whether a path is one of paths, or above or below one.
+func overlapsAny(path string, paths []string) bool {
+	own := strings.TrimSuffix(path, "/") + "/"
+	return slices.ContainsFunc(paths, func(other string) bool {
+		other = strings.TrimSuffix(other, "/") + "/"
+		return strings.HasPrefix(own, other) || strings.HasPrefix(other, own)
 	})
 }
 
@@ -134,11 +147,7 @@ func nodeOf(s *fsm.State, d declaration) sup.NodeName {
 // nodeWithData returns the node of another worker in the tree that writes to the same path as d, or "". That
 // worker may be d under its former ID.
 func (r *candidate) nodeWithData(d declaration, requested []declaration) (node sup.NodeName) {
-	var deployed []declaration
-	for _, other := range r.deployed() {
-		deployed = append(deployed, other)
-	}
-	slices.SortFunc(deployed, func(a, b declaration) int { return cmp.Compare(a.key.String(), b.key.String()) })
+	deployed := slices.SortedFunc(maps.Values(r.deployed()), compareKeys)
 	paths := d.spec.HostData()
 	r.View(func(s *fsm.State) {
 		for _, other := range slices.Concat(requested, deployed) {
@@ -150,28 +159,48 @@ func (r *candidate) nodeWithData(d declaration, requested []declaration) (node s
 	return node
 }
 
+// startOf returns the start of a worker as if it were alone in its manifest.
+func startOf(s *fsm.State, d declaration) fsm.Start {
+	child := *d.spec
+	child.ID, child.PerNode = cmp.Or(child.ID, sup.NthChild(1)), false // it may be a template or a set
+	alone := sup.Spec{Name: d.key.Supervisor, Selector: &d.selector, Children: []sup.ChildSpec{child}}
+	starts := s.Starts(&alone, alone.Creation(), 1)
+	if len(starts) == 0 {
+		return fsm.Start{}
+	}
+	return starts[0]
+}
+
+// eligibleNodes returns the nodes on which a worker may start.
+func (r *candidate) eligibleNodes(d declaration) (nodes []*fsm.Node) {
+	r.View(func(s *fsm.State) { nodes = startOf(s, d).Nodes })
+	return nodes
+}
+
+// trialStarts returns a start of d for each eligible node that has room for it, or is current.
+func (r *candidate) trialStarts(d declaration, current sup.NodeName) (trials []fsm.Start) {
+	r.View(func(s *fsm.State) {
+		start := startOf(s, d)
+		for _, n := range start.Nodes {
+			if n.Name == current || s.NoRoom(&fsm.Child{Key: start.Key, Spec: d.spec}, n.Name, new(fsm.Planned)) == "" {
+				trial := start
+				trial.Nodes = []*fsm.Node{n}
+				trials = append(trials, trial)
+			}
+		}
+	})
+	return trials
+}
+
 // chooseNode applies the selector of d to the nodes that have its host paths. current is preferred, if set.
 func (r *candidate) chooseNode(ctx context.Context, d declaration, current sup.NodeName) sup.NodeName {
-	alone := sup.Spec{Name: d.key.Supervisor, Selector: &d.selector, Children: []sup.ChildSpec{*d.spec}}
-	var trials []fsm.Start
+	trials := r.trialStarts(d, current)
 	var eligible []sup.Candidate
 	var home sup.NodeName
 	r.View(func(s *fsm.State) {
-		home = cmp.Or(r.requestedHome(), s.Home(fsm.TopLevel(alone.Name)))
-		starts := s.Starts(&alone, alone.Creation(), 1)
-		if len(starts) == 0 {
-			return
-		}
-		for _, n := range starts[0].Nodes {
-			if n.Name != current && s.NoRoom(&fsm.Child{Key: starts[0].Key, Spec: d.spec}, n.Name, new(fsm.Planned)) != "" {
-				continue
-			}
-			trial, c := starts[0], sup.Candidate{Name: n.Name}
-			trial.Nodes = []*fsm.Node{n}
-			for range s.On(n.Name) {
-				c.Children++
-			}
-			trials, eligible = append(trials, trial), append(eligible, c)
+		home = cmp.Or(r.requestedHome(), s.Home(fsm.TopLevel(d.key.Supervisor)))
+		for _, trial := range trials {
+			eligible = append(eligible, sup.Candidate{Name: trial.Nodes[0].Name, Children: s.CountOn(trial.Nodes[0].Name)})
 		}
 	})
 	if len(eligible) == 0 {

@@ -2,7 +2,9 @@ package admission
 
 import (
 	"context"
-	"encoding/json"
+	"fmt"
+	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -13,61 +15,74 @@ import (
 
 // checkReferences refuses a ${NAME} that would be passed literally, and records the request without its
 // escapes. Specs that come from the state have none.
-func (r *candidate) checkReferences(context.Context) (p *sup.Problem) {
+func (r *candidate) checkReferences(context.Context) *sup.Problem {
 	c := &r.Command
 	isWritten := c.StartSupervisor != nil || c.ApplyManifest != nil || r.Kind == fsm.IntentAdd
 	if !isWritten || r.returning {
 		return nil
 	}
-	var stored sup.Spec
-	switch {
-	case !r.Made:
-		stored, p = r.unescape(*r.Spec)
-		r.setSpec(stored)
-	case c.StartChild != nil:
-		c.StartChild = new(*c.StartChild)
-		c.StartChild.Args, p = r.unescapeAppended(c.StartChild.Args)
-	default:
-		c.Activate = new(*c.Activate)
-		c.Activate.Args, p = r.unescapeAppended(c.Activate.Args)
+	written := *r.Spec
+	if r.Made { // the part from the template is in the stored form
+		written = written.Escaped()
+		copy(written.Children[0].Args[r.templateArgs():], r.Spec.Children[0].Args[r.templateArgs():])
 	}
-	return p
+	r.setSpec(written.Unescaped()) // even if it is refused, because a dry run shows its changes
+	if p := written.CheckReferences(r.inEnvSecret); p != nil || r.mode == Drift {
+		return p
+	}
+	r.loneVariables = map[sup.Key]string{}
+	for _, d := range distinctCommands(&written) {
+		r.loneVariables[d.key] = d.spec.LoneVariable()
+		if why := r.loneVariables[d.key]; why != "" && !r.isWritten() && r.Made {
+			return refuse(d.key, why)
+		}
+		if p := r.checkNewEscapes(d); p != nil {
+			return p
+		}
+	}
+	return nil
 }
 
-// unescape returns the stored form of a manifest even if it refuses it, because a dry run shows its changes.
-func (r *candidate) unescape(written sup.Spec) (sup.Spec, *sup.Problem) {
-	return written.Unescaped(), written.CheckReferences(r.inEnvSecret)
-}
+// escapedVariable matches a whole value such as $$NAME.
+var escapedVariable = regexp.MustCompile(`^\$\$[A-Za-z_]\w*$`)
 
-// unescapeAppended is unescape for the arguments that a request appends to those of a stored template.
-func (r *candidate) unescapeAppended(args [][]byte) (stored [][]byte, p *sup.Problem) {
-	spec := r.Spec.Escaped()
-	for i, arg := range args {
-		lastArgs(&spec, len(args))[i] = arg
+// checkNewEscapes keeps a value that release 0.13 has passed with both of its $ from losing one. It may be a password.
+func (r *candidate) checkNewEscapes(written declaration) *sup.Problem {
+	command := written.command()
+	isInUse := func(text string, deployed func(sup.ExecArgs) bool) bool {
+		if !escapedVariable.MatchString(text) {
+			return false
+		}
+		was, isDeployed := r.deployed()[written.key]
+		return isDeployed && deployed(was.command())
 	}
-	spec, p = r.unescape(spec)
-	r.Spec = &spec
-	for _, arg := range lastArgs(&spec, len(args)) {
-		stored = append(stored, arg)
+	const format = "%s of %s begins with $$, which now stands for one $; to keep the deployed value, begin it with $$$"
+	for _, variable := range slices.Sorted(maps.Keys(command.Env)) {
+		if text := command.Env[variable]; isInUse(text, func(a sup.ExecArgs) bool { return a.Env[variable] == text }) {
+			return refuse(written.key, fmt.Sprintf(format, "env."+variable, written))
+		}
 	}
-	return stored, p
-}
-
-// lastArgs returns the last n arguments of the only child.
-func lastArgs(s *sup.Spec, n int) []json.RawMessage {
-	args := s.Children[0].Args
-	return args[len(args)-n:]
+	for i, text := range command.Args {
+		if isInUse(text, func(a sup.ExecArgs) bool { return i < len(a.Args) && a.Args[i] == text }) {
+			return refuse(written.key, fmt.Sprintf(format, fmt.Sprintf("args[%d]", i), written))
+		}
+	}
+	return nil
 }
 
 // inEnvSecret reports whether the env_secret of a child sets a variable. checkSecrets has refused a secret
 // that cannot be read.
 func (r *candidate) inEnvSecret(child *sup.ChildSpec, variable string) bool {
-	var value []byte
+	entries, _ := envfile.ParseSecret(r.secretValue(child.EnvSecretName()))
+	return slices.ContainsFunc(entries, func(entry string) bool { return strings.HasPrefix(entry, variable+"=") })
+}
+
+// secretValue returns nil if the secret does not exist or cannot be read.
+func (r *candidate) secretValue(name string) (value []byte) {
 	r.View(func(s *fsm.State) {
-		if stored := s.Secret(child.EnvSecretName()); stored != nil {
+		if stored := s.Secret(name); stored != nil {
 			value, _ = r.Keys.Value(stored)
 		}
 	})
-	entries, _ := envfile.ParseSecret(value)
-	return slices.ContainsFunc(entries, func(entry string) bool { return strings.HasPrefix(entry, variable+"=") })
+	return value
 }

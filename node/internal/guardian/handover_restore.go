@@ -120,7 +120,7 @@ func (r *Runner) restoreDescriptors(t *task, p *savedProcess, h *inplace.Handove
 		return err
 	}
 	if pipe := h.TakeFile(p.Stderr, "stderr"); pipe != nil {
-		t.output.stderr = outputFrom(pipe, -1, noLog{t.output}, t.mask())
+		t.output.stderr = outputFrom(pipe, -1, stderrOf{t.output}, t.mask())
 	}
 	t.output.policy = t.program.Log
 	t.output.closeWriteEnd()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/supnode/supnode/internal/secret"
 	"github.com/supnode/supnode/internal/stream/console"
+	"github.com/supnode/supnode/node/internal/guardian/internal/logstore"
 	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
 )
@@ -35,7 +36,7 @@ type output struct {
 	policy  sup.LogPolicy
 	relayed atomic.Bool // a client receives the output
 
-	// Only a command with attach has these. stderr is then a second pipe that passes its data to Write.
+	// Only a command with attach has these. stderr is then a second pipe that passes its data to record.
 	stderr *output
 	client *attachment
 	mu     sync.Mutex // guards log and tail, to which the goroutines of both pipes write
@@ -137,7 +138,7 @@ func (o *output) pump() {
 	}
 	if o.policy == sup.LogUnattached && stdout != io.Discard {
 		o.relayed.Store(true)
-		stdout, stderr = logAfterLoss{stdout, o}, logAfterLoss{stderr, o}
+		stdout, stderr = logAfterLoss{stdout, o, o}, logAfterLoss{stderr, o, stderrOf{o}}
 	}
 	var other sync.WaitGroup
 	defer other.Wait()
@@ -191,25 +192,43 @@ func (o *output) copyOnce(fd int, buffer []byte) (int, error) {
 type logAfterLoss struct {
 	client io.Writer
 	output *output
+	log    io.Writer
 }
 
 func (w logAfterLoss) Write(p []byte) (int, error) {
 	n, err := w.client.Write(p)
 	if err != nil && w.output.relayed.Swap(false) {
-		_, _ = w.output.Write(p[n:])
+		_, _ = w.log.Write(p[n:])
 	}
 	return n, err
 }
 
 func (o *output) Write(p []byte) (int, error) {
+	if o.stderr == nil {
+		return o.record(p, logstore.Merged)
+	}
+	return o.record(p, logstore.Stdout)
+}
+
+// record passes the output of a stream to the tail and the log.
+func (o *output) record(p []byte, stream logstore.Stream) (int, error) {
 	if o.policy == sup.LogNone || o.relayed.Load() {
 		return len(p), nil
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.tail.add(p)
+	if log, keepsStreams := o.log.(*logstore.Writer); keepsStreams {
+		return log.Stream(stream).Write(p)
+	}
 	return o.log.Write(p)
 }
+
+// stderrOf is the log of a command's second pipe.
+type stderrOf struct{ output *output }
+
+func (s stderrOf) Write(p []byte) (int, error) { return s.output.record(p, logstore.Stderr) }
+func (stderrOf) Release()                      {}
 
 // noLog passes output to a writer that needs no release.
 type noLog struct{ io.Writer }

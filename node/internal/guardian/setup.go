@@ -139,7 +139,7 @@ func (r *Runner) prepareAttachment(o *output, p Program) (err error) {
 	if p.Terminal != "" {
 		stdin, input, err = o.useTerminal(p.Terminal)
 	} else {
-		if o.stderr, err = newOutput(noLog{o}, o.tail.mask); err != nil {
+		if o.stderr, err = newOutput(stderrOf{o}, o.tail.mask); err != nil {
 			return err
 		}
 		stdin, input, err = os.Pipe()

@@ -37,6 +37,7 @@ var refusals = []refusal{
 	{rule: "secrets", child: `"secrets": {"A B": "x"}`},
 	{rule: "backoff", child: `"backoff": {"initial": "1h", "max": "1s"}`},
 	{rule: "constraints", child: `"max_per_node": -1`},
+	{rule: "scratch", child: `"scratch": ["relative"]`},
 	{rule: "sharedPaths", child: `"shared_paths": ["relative"]`},
 	{rule: "reserve", child: `"reserve": {"memory": "0B"}`},
 	{rule: "disconnect", child: `"replace_after": "1m"`},

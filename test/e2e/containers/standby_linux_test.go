@@ -28,7 +28,7 @@ func TestStandbyTakesOverFromLostPrimary(t *testing.T) {
 		return fmt.Sprintf("supnode exec shop/web -- psql -h %s -Atc %q", host, statement)
 	}
 	primary, standby := "backups: {pgdata: postgres, pgstandby: off}\n"+block("name: shop"), "  "+block("- id: standby")
-	s.Write("shop.yaml", primary+web)
+	s.Write("shop.yaml", strings.Replace(primary, ", pgstandby: off", "", 1)+web)
 	h.Run("printf swordfish | supnode secrets put shop-db\n" + block("supnode apply shop.yaml\nsupnode exec shop/db -- sh"))
 	h.Refuses("supnode run --from shop/db -- postgres --single", "would run the same program")
 	h.Run("supnode apply --watch 0 shop.yaml", "--pull")

@@ -66,3 +66,14 @@ func IsDefault(value any) bool {
 	}
 	return value == nil || value == false
 }
+
+// Strings returns the strings in a value of x-supnode that should be a list of them. Validation explains any other.
+func Strings(value any) (texts []string) {
+	list, _ := value.([]any)
+	for _, item := range list {
+		if text, ok := item.(string); ok {
+			texts = append(texts, text)
+		}
+	}
+	return texts
+}

@@ -25,6 +25,30 @@ func Origin(dir string) (*sup.Origin, error) {
 // repository returns the Git remote of a directory followed by its path within the repository, such as
 // github.com/acme/shop/deploy. It returns "" if there is no remote, or Git cannot tell.
 func repository(dir string) string {
+	remote := mainRemote(dir)
+	if remote == "" {
+		return ""
+	}
+	within, err := runGit(dir, "rev-parse", "--show-prefix")
+	if err != nil {
+		return ""
+	}
+	return path.Join(remote, strings.TrimSuffix(within, "\n"))
+}
+
+// RemoteOf returns the remote of the repository that contains a file, or "", and whether Git tracks that file.
+func RemoteOf(file string) (remote string, isTracked bool) {
+	dir := filepath.Dir(file)
+	if remote = mainRemote(dir); remote == "" {
+		return "", false
+	}
+	names, _ := listFiles(dir, "--", ":(literal)"+filepath.Base(file))
+	return remote, len(names) > 0
+}
+
+// mainRemote returns the remote origin, or else the first. The others do not count, because the copies of a template
+// often keep it as a remote.
+func mainRemote(dir string) string {
 	out, _ := runGit(dir, "remote")
 	remotes := strings.Fields(out)
 	if len(remotes) == 0 {
@@ -35,12 +59,7 @@ func repository(dir string) string {
 	if err != nil {
 		return ""
 	}
-	within, err := runGit(dir, "rev-parse", "--show-prefix")
-	remote := canonicalRemote(strings.TrimSpace(address))
-	if err != nil || remote == "" {
-		return ""
-	}
-	return path.Join(remote, strings.TrimSuffix(within, "\n"))
+	return canonicalRemote(strings.TrimSpace(address))
 }
 
 // scpRemote matches the short form of an SSH remote, [USER@]HOST:PATH.

@@ -51,3 +51,29 @@ func TestRepositoryHasThePathOfTheDirectory(t *testing.T) {
 		}
 	}
 }
+
+func TestRemoteOfSaysWhetherGitTracksAFile(t *testing.T) {
+	if _, err := exec.LookPath("git"); err != nil {
+		t.Skip("needs git")
+	}
+	dir := t.TempDir()
+	file := filepath.Join(dir, "site.yaml")
+	if err := os.WriteFile(file, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range []struct {
+		command, remote string
+		isTracked       bool
+	}{
+		{"init", "", false},
+		{"remote add origin https://ci:token@git.test/Acme/shop.git", "git.test/acme/shop", false},
+		{"add site.yaml", "git.test/acme/shop", true},
+	} {
+		if _, err := runGit(dir, strings.Fields(step.command)...); err != nil {
+			t.Fatal(err)
+		}
+		if remote, isTracked := RemoteOf(file); remote != step.remote || isTracked != step.isTracked {
+			t.Errorf("after git %s, RemoteOf = %q, %t; want %q, %t", step.command, remote, isTracked, step.remote, step.isTracked)
+		}
+	}
+}

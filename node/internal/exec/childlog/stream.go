@@ -216,7 +216,7 @@ func (s *stream) take(ctx context.Context, p guardian.LogPage) {
 			s.wanted -= bytes.Count(p.Data, []byte("\n"))
 		}
 		s.began(ctx, p.Incarnation)
-		piece := s.piece(Piece{Data: p.Data, Node: s.place.Node, Incarnation: s.place.Inc.Token()})
+		piece := s.piece(Piece{Data: p.Data, Split: p.Split, Stderr: p.Stderr, Node: s.place.Node, Incarnation: s.place.Inc.Token()})
 		s.held = &piece
 	}
 }

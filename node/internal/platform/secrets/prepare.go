@@ -2,6 +2,8 @@ package secrets
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
@@ -14,13 +16,15 @@ import (
 const keyReloadWait = 3 * time.Second
 
 // prepare encrypts the value of a put or a rekey, and refuses to revert to a value that the leader cannot
-// decrypt.
+// decrypt, or to delete a secret that an app needs.
 func (s *Service) prepare(ctx context.Context, server service.Server, r *service.Request) (p *sup.Problem) {
 	switch cmd := &r.Command; {
 	case cmd.RevertSecret != nil && !r.Retry:
 		if x := lookUp(server, cmd.RevertSecret.Name); x != nil && x.Previous != nil && s.Lacks(x.Previous.KeyID) {
 			p = KeyMissing("the previous value of secret "+x.Name, x.Previous.KeyID, s.host.Peers.Name)
 		}
+	case cmd.DeleteSecret != nil && !r.Retry:
+		server.View(func(state *fsm.State) { p = checkUnused(state, cmd.DeleteSecret.Name) })
 	case cmd.RekeySecret != nil:
 		p = s.prepareRekey(ctx, server, r)
 	case cmd.PutSecret != nil:
@@ -31,6 +35,22 @@ func (s *Service) prepare(ctx context.Context, server service.Server, r *service
 		*cmd, p = s.Encrypt(*cmd, others, inUse, storedHash)
 	}
 	return p
+}
+
+// checkUnused refuses a secret that has a user. Apply considers only running apps, but a stopped one could not
+// start again without its secret, and its database may still expect the value.
+func checkUnused(state *fsm.State, name string) *sup.Problem {
+	info, _ := state.SecretInfo(name) // Apply reports a missing secret
+	if len(info.Users) == 0 {
+		return nil
+	}
+	app := fsm.TopLevel(sup.Name(info.Users[0]))
+	user := info.Users[0]
+	if !slices.Contains(info.Supervisors, app) {
+		user += ", which is stopped"
+	}
+	return &sup.Problem{Code: sup.CodeConflict, Supervisor: app, Name: name, Detail: fmt.Sprintf(
+		"secret %q is used by %s; remove it from the manifest, or remove the app with `supnode rm %s`", name, user, app)}
 }
 
 // prepareRekey replaces a client's RekeySecret by one with the new ciphertexts.

@@ -66,6 +66,10 @@ type LogPage struct {
 	Written int64 `cbor:"6,keyasint,omitempty" since:"2"`
 	// Full reports that a read of all lines has found as many files as are kept, so that the log's start may be gone.
 	Full bool `cbor:"1570,keyasint,omitempty" since:"12"`
+	// Split reports that the stream of every byte of Data is known. Stderr then has the start and end of each part
+	// from stderr. Neither is set with LogRead.Times.
+	Split  bool     `cbor:"1710,keyasint,omitempty" since:"13"`
+	Stderr [][2]int `cbor:"1711,keyasint,omitempty" since:"13"`
 }
 
 // Read reads a part of a child's log. A log that does not exist is empty. If the command has just exited,
@@ -137,9 +141,7 @@ func (l *Logs) read(path string, q LogRead) (p LogPage, err error) {
 	if len(files) > 0 {
 		p.Written = files[len(files)-1].written
 	}
-	if q.Times {
-		files.readTimes(path, l.config.MaxFiles)
-	}
+	files.readTimes(path, l.config.MaxFiles)
 	if q.Only != nil {
 		err = files.pageOf(path, q, &p)
 		return p, err
@@ -176,7 +178,7 @@ type logFile struct {
 	id      LogCursor
 	size    int64
 	written int64      // ns
-	times   *lineTimes // nil if unavailable or not requested
+	times   *lineTimes // nil if unavailable
 }
 
 // logFiles are the files of a log, the oldest first.
@@ -293,6 +295,8 @@ func (files logFiles) page(at LogCursor, begins []begin, times bool, p *LogPage)
 				if err != nil {
 					return err
 				}
+			} else {
+				p.noteStreams(f.times, at.Offset, n)
 			}
 			p.Data = append(p.Data, part...)
 			at.Offset += int64(n)

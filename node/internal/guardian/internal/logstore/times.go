@@ -23,23 +23,25 @@ type span struct {
 	from   int64
 	length uint16
 	at     int64 // Unix ms
+	stream Stream
 }
 
 const (
 	spanSize, timesHeader = 16, 24
+	streamShift           = 62 // the stream takes the top bits of from
 	timesMagic            = "suptimes"
 	// stampForm is the layout of a line's timestamp prefix.
 	stampForm = "2006-01-02T15:04:05.000Z "
 )
 
 func (s span) encode() []byte {
-	b := binary.BigEndian.AppendUint64(make([]byte, 0, spanSize), uint64(s.from))
+	b := binary.BigEndian.AppendUint64(make([]byte, 0, spanSize), uint64(s.stream)<<streamShift|uint64(s.from))
 	return binary.BigEndian.AppendUint64(b, uint64(s.at)<<16|uint64(s.length))
 }
 
 func decodeSpan(b []byte) span {
-	rest := binary.BigEndian.Uint64(b[8:])
-	return span{from: int64(binary.BigEndian.Uint64(b)), length: uint16(rest), at: int64(rest >> 16)}
+	first, rest := binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])
+	return span{from: int64(first & (1<<streamShift - 1)), length: uint16(rest), at: int64(rest >> 16), stream: Stream(first >> streamShift)}
 }
 
 // headerOf identifies a log file. It omits the device number, which can change at reboot.
@@ -120,15 +122,15 @@ func (t *lineTimes) span(i int64) (span, error) {
 }
 
 // add notes when a part of the log was written.
-func (t *lineTimes) add(from int64, length int, at time.Time) error {
+func (t *lineTimes) add(from int64, length int, at time.Time, stream Stream) error {
 	if from < t.last.from { // the log was truncated
 		if err := t.Truncate(timesHeader); err != nil {
 			return err
 		}
 		t.count, t.last = 0, span{}
 	}
-	s := span{from: from, length: uint16(length), at: at.UnixMilli()}
-	if whole := int(t.last.length) + length; t.count > 0 && s.at == t.last.at &&
+	s := span{from: from, length: uint16(length), at: at.UnixMilli(), stream: stream}
+	if whole := int(t.last.length) + length; t.count > 0 && s.at == t.last.at && s.stream == t.last.stream &&
 		s.from == t.last.from+int64(t.last.length) && whole <= 1<<16-1 {
 		s.from, s.length = t.last.from, uint16(whole)
 		t.count--
@@ -167,14 +169,11 @@ func (files logFiles) readTimes(log string, most int) {
 
 // at returns the timestamp prefix for the byte at an offset, or nothing if it is unknown.
 func (t *lineTimes) at(offset int64) string {
-	if t == nil || !t.load(offset) {
+	s := t.spanAt(offset)
+	if s.length == 0 {
 		return ""
 	}
-	i := sort.Search(len(t.known), func(i int) bool { return t.known[i].from > offset }) - 1
-	if i < 0 || offset >= t.known[i].from+int64(t.known[i].length) {
-		return ""
-	}
-	return time.UnixMilli(t.known[i].at).UTC().Format(stampForm)
+	return time.UnixMilli(s.at).UTC().Format(stampForm)
 }
 
 // load ensures that known includes the last span starting at or before an offset.

@@ -65,11 +65,12 @@ type Writer struct {
 
 // piece is a chunk of output, the start of an incarnation, or a retry.
 type piece struct {
-	at    time.Time
-	text  []byte
-	begin sup.Incarnation
-	index bool // the log needs an index
-	retry bool // it writes only the notice of lost output
+	at     time.Time
+	text   []byte
+	stream Stream
+	begin  sup.Incarnation
+	index  bool // the log needs an index
+	retry  bool // it writes only the notice of lost output
 }
 
 var pieces = sync.Pool{New: func() any { b := make([]byte, pieceSize); return &b }}
@@ -102,14 +103,15 @@ func (c *Writer) Begin(inc sup.Incarnation) { c.put(piece{begin: inc}) }
 func (c *Writer) BeginIndexed(inc sup.Incarnation) { c.put(piece{begin: inc, index: true}) }
 
 // Write queues output. It never fails and does not retain p.
-func (c *Writer) Write(p []byte) (int, error) {
+func (c *Writer) Write(p []byte) (int, error) { return c.Stream(Merged).Write(p) }
+
+func (c *Writer) putText(p []byte, stream Stream) {
 	for rest := p; len(rest) > 0; {
 		text := *pieces.Get().(*[]byte)
 		text = text[:copy(text[:pieceSize], rest)]
 		rest = rest[len(text):]
-		c.put(piece{text: text})
+		c.put(piece{text: text, stream: stream})
 	}
-	return len(p), nil
 }
 
 func (c *Writer) put(p piece) {
@@ -262,7 +264,7 @@ func (c *Writer) append(p piece, lost int64, why error) (written int, noticed bo
 		if c.inLine {
 			notice = "\n" + notice
 		}
-		if _, err := c.add([]byte(notice), p.at); err != nil {
+		if _, err := c.add([]byte(notice), p.at, Merged); err != nil {
 			return 0, false, err
 		}
 		noticed = true
@@ -271,11 +273,11 @@ func (c *Writer) append(p piece, lost int64, why error) (written int, noticed bo
 		return 0, noticed, nil
 	}
 	if p.text != nil {
-		written, err = c.add(p.text, p.at)
+		written, err = c.add(p.text, p.at, p.stream)
 		return written, noticed, err
 	}
 	if c.inLine { // start each incarnation on a new line
-		if _, err := c.add([]byte{'\n'}, p.at); err != nil {
+		if _, err := c.add([]byte{'\n'}, p.at, Merged); err != nil {
 			return 0, noticed, err
 		}
 	}
@@ -286,11 +288,11 @@ func (c *Writer) append(p piece, lost int64, why error) (written int, noticed bo
 
 // appendSplit appends a piece in two parts, so that the log can rotate between them.
 func (c *Writer) appendSplit(p piece, at int, lost int64, why error) (written int, noticed bool, err error) {
-	written, noticed, err = c.append(piece{at: p.at, text: p.text[:at]}, lost, why)
+	written, noticed, err = c.append(piece{at: p.at, text: p.text[:at], stream: p.stream}, lost, why)
 	if err != nil {
 		return written, noticed, err
 	}
-	more, _, err := c.append(piece{at: p.at, text: p.text[at:]}, 0, nil)
+	more, _, err := c.append(piece{at: p.at, text: p.text[at:], stream: p.stream}, 0, nil)
 	return written + more, noticed, err
 }
 
@@ -312,9 +314,9 @@ func (c *Writer) checkFile() {
 }
 
 // add appends to the file. The timestamp is written first because followers read immediately.
-func (c *Writer) add(text []byte, at time.Time) (int, error) {
-	if !c.inLine || bytes.IndexByte(text[:len(text)-1], '\n') >= 0 {
-		c.noteTime(len(text), at)
+func (c *Writer) add(text []byte, at time.Time, stream Stream) (int, error) {
+	if stream != Merged || !c.inLine || bytes.IndexByte(text[:len(text)-1], '\n') >= 0 {
+		c.noteTime(len(text), at, stream)
 	}
 	n, err := c.file.Write(text)
 	c.length += int64(n)
@@ -329,11 +331,11 @@ func (c *Writer) add(text []byte, at time.Time) (int, error) {
 }
 
 // noteTime records when lines were written. On failure they have no timestamp.
-func (c *Writer) noteTime(length int, at time.Time) {
+func (c *Writer) noteTime(length int, at time.Time, stream Stream) {
 	if c.times == nil {
 		c.times = c.openTimes()
 	}
-	if c.times != nil && c.times.add(c.length, length, at) != nil {
+	if c.times != nil && c.times.add(c.length, length, at, stream) != nil {
 		c.times.Close()
 		c.times = nil
 	}
