@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/supnode/supnode/cli/internal/compose/cause"
 	"github.com/supnode/supnode/cli/internal/compose/classify"
 	"github.com/supnode/supnode/cli/internal/compose/keys"
+	"github.com/supnode/supnode/cli/internal/compose/proxylabels"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -50,6 +50,12 @@ func (c *converter) checkNetworks() {
 }
 
 func (s *service) convertNetwork() {
+	if route := s.extra["route"]; route != nil && !s.inactive && !s.accepts(proxylabels.AcceptWord) {
+		// It has no cause, because the proposed override must not open the service.
+		if why := proxylabels.Refusal(s.Project.config, s.config, route); why != "" {
+			s.refuse(s.place(extension, "route"), "%s", why)
+		}
+	}
 	switch mode := s.config.NetworkMode; mode {
 	case "", "bridge", "default":
 		s.child.put("network", "private")
@@ -134,19 +140,12 @@ func (s *service) completeRoute() {
 	if route == nil || route["port"] != nil || s.extra["container_port"] != nil {
 		return
 	}
-	var ports []int
-	for _, p := range s.config.Ports {
-		ports = append(ports, int(p.Target))
-	}
-	for _, text := range s.config.Expose {
-		port, _ := strconv.Atoi(strings.TrimSuffix(text, "/tcp"))
-		ports = append(ports, port)
-	}
-	if slices.Sort(ports); len(slices.Compact(ports)) != 1 || ports[0] == 0 {
+	port := classify.OnlyPort(s.config)
+	if port == 0 {
 		s.refuse(s.place(extension, "route"),
 			"the route needs the container's port; write route: {hosts: [HOST], port: PORT}, or list one port in expose")
 		return
 	}
-	route["port"] = ports[0]
+	route["port"] = port
 	s.extra["route"] = route
 }

@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"regexp"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 )
@@ -76,4 +78,20 @@ func Strings(value any) (texts []string) {
 		}
 	}
 	return texts
+}
+
+// OnlyPort returns the port of a container that lists exactly one in ports and expose, or else 0.
+func OnlyPort(service types.ServiceConfig) int {
+	var ports []int
+	for _, p := range service.Ports {
+		ports = append(ports, int(p.Target))
+	}
+	for _, text := range service.Expose {
+		port, _ := strconv.Atoi(strings.TrimSuffix(text, "/tcp"))
+		ports = append(ports, port)
+	}
+	if slices.Sort(ports); len(slices.Compact(ports)) != 1 {
+		return 0
+	}
+	return ports[0]
 }

@@ -9,7 +9,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/compose-spec/compose-go/v2/types"
+
 	"github.com/supnode/supnode/cli/internal/compose/cause"
+	"github.com/supnode/supnode/cli/internal/compose/proxylabels"
 )
 
 func (p *proposal) mergeNetworks(c cause.Cause) {
@@ -31,7 +34,7 @@ func (p *proposal) mergeNetworks(c cause.Cause) {
 // addRoute replaces the proxy of a service, and reports whether the service names a host for that. A route that could
 // expose more than the proxy did, or that the cluster would refuse, is only a comment.
 func (p *proposal) addRoute(s cause.Service) bool {
-	site := siteOf(s)
+	site := siteOf(p.project.Config(), s)
 	if len(site.hosts) == 0 {
 		return false
 	}
@@ -84,9 +87,7 @@ var (
 	hostName   = regexp.MustCompile(`^([a-z0-9]([a-z0-9-]*[a-z0-9])?\.)+[a-z]([a-z0-9-]*[a-z0-9])?$`)
 	hostRule   = regexp.MustCompile(`Host\(([^)]*)\)`)
 	simpleRule = regexp.MustCompile("^(?:Host\\([^)]*\\)(?:\\|\\|Host\\([^)]*\\))*|Host\\([^)]*\\)&&PathPrefix\\(`((?:/[\\w-]+)*)/?`\\))$")
-	// publicEntry matches the usual names of the entry points of Traefik on ports 80 and 443.
-	publicEntry = regexp.MustCompile(`(?i)^((https?|web(-?secured?)?)[, ]*)*$`)
-	upstreams   = regexp.MustCompile(`^\{\{ *upstreams *(\d*) *\}\}$`)
+	upstreams  = regexp.MustCompile(`^\{\{ *upstreams *(\d*) *\}\}$`)
 )
 
 const (
@@ -94,26 +95,16 @@ const (
 	hasRules      = "its proxy has rules that one route cannot express"
 )
 
-func siteOf(service cause.Service) (s site) {
-	settings := map[string]string{}
-	for name, value := range service.Environment {
-		if value != nil && (strings.HasPrefix(name, "VIRTUAL_") || name == "NETWORK_ACCESS") {
-			settings[strings.ToLower(name)] = *value
-		}
-	}
-	for name, value := range service.Labels {
-		settings[strings.ToLower(name)] = value
-	}
-	if service.Deploy != nil {
-		for name, value := range service.Deploy.Labels {
-			settings[strings.ToLower(name)] = value
-		}
-	}
+func siteOf(project *types.Project, service cause.Service) (s site) {
+	settings := proxylabels.Settings(project, service.ServiceConfig)
 	if settings["traefik.enable"] == "false" {
 		return s
 	}
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		s.read(name, settings)
+	}
+	if proxylabels.Protection(project, service.ServiceConfig, s.path != "") != "" {
+		s.obstacle = cmp.Or(s.obstacle, hasMiddleware)
 	}
 	if len(s.ports) == 0 {
 		for _, port := range service.Ports {
@@ -162,7 +153,7 @@ func (s *site) read(name string, settings map[string]string) {
 		s.sticky = value != "false"
 	case traefik(".server.scheme") && value != "http", traefik(".service") && strings.HasSuffix(value, "@internal"):
 		s.obstacle = hasRules
-	case traefik(".entrypoints") && !publicEntry.MatchString(value), traefik(".tls.options"),
+	case traefik(".entrypoints") && !proxylabels.PublicEntry.MatchString(value), traefik(".tls.options"),
 		name == "network_access", strings.HasPrefix(name, "caddy."), strings.HasPrefix(name, "virtual_"):
 		s.obstacle = hasMiddleware
 	}
