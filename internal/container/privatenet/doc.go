@@ -58,6 +58,8 @@
 //
 // # Firewall rules
 //
+// The rules inside a container are installed with nft, or with iptables where that fails.
+//
 // ufw and Docker make a host drop forwarded packets by default, which cuts off the containers of
 // Podman 5. On such a host, the node adds two rules with the comment supnode to the chain FORWARD of
 // iptables. They let containers on the bridge podman0 open connections and receive the replies, and
@@ -71,10 +73,11 @@
 // policy drop and no rule for the bridge, "supnode status" prints the command that adds the rules.
 //
 // A reload of the host's firewall, such as "systemctl reload nftables", can remove the rules with
-// which containers reach other hosts. The node notices that within 15 s and runs "podman network
-// reload", which interrupts the container's network for a moment. "supnode status" reports a problem
-// if that fails, if IP forwarding is off, or if the host has IPv6 but no default route for IPv4. It
-// does not detect other rules of yours that drop forwarded packets.
+// which containers reach other hosts, and a reload or start of firewalld leaves their addresses in no
+// zone. The node notices either within 15 s and runs "podman network reload", which interrupts the
+// container's network for a moment. "supnode status" reports a problem if that fails, if IP forwarding
+// is off, or if the host has IPv6 but no default route for IPv4. It does not detect other rules of
+// yours that drop forwarded packets.
 //
 // # Differences from Docker
 //
@@ -84,7 +87,7 @@
 //   - If the node's containers.conf sets dns_servers, Podman lists them before 127.0.0.11. Remove that
 //     setting if a program must find its siblings through DNS.
 //   - A connect succeeds early, and then waits for the sibling, while the node restarts in place or is
-//     at its limit of connections. It always does if the kernel lacks the NFQUEUE target, which the
+//     at its limit of connections. It always does if the kernel cannot queue packets, which the
 //     node logs.
 //   - After about 14,000 new connections to one name within a minute, each further one takes several
 //     milliseconds. Reuse connections at such rates.

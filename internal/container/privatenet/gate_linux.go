@@ -18,17 +18,6 @@ import (
 	"github.com/supnode/supnode/internal/host/inplace"
 )
 
-// The kernel would complete a handshake with the listener whether or not the sibling listens. The gate
-// therefore holds each SYN in a netfilter queue until the proxy has decided. While no proxy reads the queue,
-// as during a restart in place, packets pass and connections wait in the listener's backlog.
-const gateRules = `*mangle
--A OUTPUT -p tcp --syn -d ` + addresses + ` -j NFQUEUE --queue-bypass
-COMMIT
-*filter
--A OUTPUT -p tcp -m mark --mark 1 --syn -j REJECT --reject-with tcp-reset
-COMMIT
-`
-
 // From linux/netfilter/nfnetlink_queue.h. The library go-nfqueue configures a queue in several requests,
 // and fails if a packet arrives between them.
 const (
@@ -47,7 +36,7 @@ func InstallGate(ctx context.Context) error {
 	wait, cancel := context.WithTimeout(ctx, gateWithin)
 	defer cancel()
 	inplace.Await(wait, gateServed)
-	return restore(ctx, "iptables-restore", gateRules)
+	return gateRules.install(ctx, 0)
 }
 
 func gateServed() bool {

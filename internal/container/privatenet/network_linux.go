@@ -1,66 +1,26 @@
 package privatenet
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"os"
-	"os/exec"
 	"strconv"
 	"strings"
-	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/supnode/supnode/internal/host/inplace"
 )
 
-// rulesTimeout bounds the installation of the rules.
-const rulesTimeout = 20 * time.Second
-
-// Siblings and published ports connect from inside the network, through loopback.
-const (
-	filterRules = `*filter
-:INPUT DROP
--A INPUT -i lo -j ACCEPT
--A INPUT -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT
-`
-	resolverAddr = "127.0.0.11:1" // not port 53, so that the container can run a name server of its own
-	ipv4Rules    = filterRules + `COMMIT
-*nat
--A OUTPUT -p tcp -d ` + addresses + ` -j REDIRECT --to-ports 1
--A OUTPUT -p udp -d 127.0.0.11 --dport 53 -j DNAT --to-destination ` + resolverAddr + `
--A OUTPUT -p tcp -d 127.0.0.11 --dport 53 -j DNAT --to-destination ` + resolverAddr + `
-COMMIT
-`
-	ipv6Rules = filterRules + "-A INPUT -p ipv6-icmp -j ACCEPT\nCOMMIT\n" // for neighbor discovery
-)
-
-// Check returns an error if the host lacks a program that SetUp needs.
-func Check() error {
-	for _, program := range []string{"iptables-restore", "ip6tables-restore"} {
-		if _, err := exec.LookPath(program); err != nil {
-			return fmt.Errorf("network: private needs %s, which is not in PATH on this node; install iptables", program)
-		}
-	}
-	return nil
-}
-
 // SetUp installs the rules, writes the hosts file and returns the listener for the siblings' addresses.
 // The calling thread must be in the network of the container, whose address and names are addr and own.
 func (d Dir) SetUp(ctx context.Context, addr netip.Addr, own, siblings []string) (inplace.Socket, error) {
-	if err := restore(ctx, "iptables-restore", ipv4Rules); err != nil {
+	if err := NetworkRules().install(ctx, 0); err != nil {
 		return nil, err
-	}
-	if _, err := os.Stat("/proc/thread-self/net/if_inet6"); !errors.Is(err, os.ErrNotExist) {
-		if err := restore(ctx, "ip6tables-restore", ipv6Rules); err != nil {
-			return nil, err
-		}
 	}
 	hosts := fmt.Sprintf("127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n%s %s\n", addr, strings.Join(own, " "))
 	if host, ok := gateway(); ok {
@@ -76,17 +36,6 @@ func (d Dir) SetUp(ctx context.Context, addr netip.Addr, own, siblings []string)
 		return nil, err
 	}
 	return l.(*net.TCPListener), nil
-}
-
-func restore(ctx context.Context, program, rules string) error {
-	ctx, cancel := context.WithTimeout(ctx, rulesTimeout)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, program, "--wait", "--noflush")
-	cmd.Stdin = strings.NewReader(rules)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%s: %w: %.300s", program, err, bytes.TrimSpace(out))
-	}
-	return nil
 }
 
 // gateway returns the next hop of the default route of the calling thread's network.

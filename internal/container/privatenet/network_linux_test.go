@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"sync"
@@ -17,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/supnode/supnode/internal/host/inplace"
+	"github.com/supnode/supnode/test/machine"
 )
 
 var container = netip.MustParseAddr("10.88.0.2")
@@ -25,7 +28,7 @@ var container = netip.MustParseAddr("10.88.0.2")
 func enterNetwork(t *testing.T) (Dir, inplace.Socket) {
 	runtime.LockOSThread() // the thread ends with the test
 	if err := errors.Join(Check(), unix.Unshare(unix.CLONE_NEWNET)); err != nil {
-		t.Skip("needs root and iptables:", err)
+		t.Skip("needs root, and nftables or iptables:", err)
 	}
 	if out, err := exec.Command("sh", "-ec", `ip link add eth0 type veth peer name peer; ip addr add 10.88.0.2/16 dev eth0
 		for link in lo eth0 peer; do ip link set dev $link up; done; ip route add default via 10.88.0.1
@@ -37,6 +40,77 @@ func enterNetwork(t *testing.T) (Dir, inplace.Socket) {
 	check(t, err)
 	t.Cleanup(func() { socket.Close() })
 	return dir, socket
+}
+
+// A host may lack nft, or the kernel's modules for iptables.
+func TestEitherProgramInstallsTheRules(t *testing.T) {
+	for name, programs := range map[string][]string{"nft": {"nft"}, "iptables": {"iptables-restore", "ip6tables-restore"}} {
+		t.Run(name, func(t *testing.T) {
+			machine.NeedPrograms(t, append(programs, "sh", "ip")...)
+			bin := t.TempDir()
+			for _, program := range append(programs, "sh", "ip") {
+				path, _ := exec.LookPath(program)
+				check(t, os.Symlink(path, filepath.Join(bin, program)))
+			}
+			t.Setenv("PATH", bin)
+			t.Run("resolver", TestResolverAnswersSiblingsAndForwardsOtherNames)
+			t.Run("clients", TestContainerSeesTheAddressOfItsClient)
+			t.Run("siblings", testSiblingsAreRedirected)
+			t.Run("bridge", testBridgeCannotConnect)
+		})
+	}
+}
+
+func testSiblingsAreRedirected(t *testing.T) {
+	_, socket := enterNetwork(t)
+	db := netip.AddrPortFrom(AddressOf("db"), 5432)
+	client, err := net.DialTimeout("tcp", db.String(), time.Minute)
+	check(t, err)
+	defer client.Close()
+	accepted, err := socket.(*net.TCPListener).AcceptTCP()
+	check(t, err)
+	defer accepted.Close()
+	if got, err := Destination(accepted); got != db {
+		t.Errorf("Destination() = %v, %v, want %v", got, err, db)
+	}
+}
+
+func testBridgeCannotConnect(t *testing.T) {
+	runtime.LockOSThread() // the thread ends with the test
+	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
+		t.Skip("needs root:", err)
+	}
+	bridge, err := os.Open("/proc/thread-self/ns/net")
+	check(t, err)
+	defer bridge.Close()
+	ip := func(script string) {
+		if out, err := exec.Command("sh", "-ec", script).CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v: %s", script, err, out)
+		}
+	}
+	enterNetwork(t)
+	inside, err := net.Listen("tcp4", ":80")
+	check(t, err)
+	defer inside.Close()
+	own, err := os.Open("/proc/thread-self/ns/net")
+	check(t, err)
+	defer own.Close()
+	ip(fmt.Sprintf("ip link set dev peer netns /proc/%d/fd/%d", os.Getpid(), bridge.Fd()))
+	check(t, unix.Setns(int(bridge.Fd()), unix.CLONE_NEWNET))
+	ip("ip addr add 10.88.0.1/16 dev peer; ip link set dev peer up")
+	outside, err := net.Listen("tcp4", ":80")
+	check(t, err)
+	defer outside.Close()
+
+	check(t, unix.Setns(int(own.Fd()), unix.CLONE_NEWNET))
+	outgoing, err := net.DialTimeout("tcp", "10.88.0.1:80", time.Minute)
+	check(t, err)
+	outgoing.Close()
+	check(t, unix.Setns(int(bridge.Fd()), unix.CLONE_NEWNET))
+	if incoming, err := net.DialTimeout("tcp", "10.88.0.2:80", 100*time.Millisecond); err == nil {
+		incoming.Close()
+		t.Error("a connection from the bridge reached the container")
+	}
 }
 
 func TestContainerSeesTheAddressOfItsClient(t *testing.T) {
