@@ -38,6 +38,7 @@ type Inspected struct {
 	Unresolved []string // the addresses of the listed hosts that it cannot resolve
 	BusyPorts  []int
 	UnknownKey string // the error with which its supnode rejects a key of the config file
+	RulesError string // why neither nft nor iptables loads the rules of a private container
 
 	CanInstall     bool     // it has a known package manager
 	Missing        []string // packages
@@ -102,8 +103,13 @@ func (h Inspected) packages(containers bool) (install []string, warning string, 
 			return nil, "", fmt.Errorf("containers need Podman %s or later, but the host has or can install %s; "+
 				"use a newer distribution, such as Debian 13, or pass --containers=false", minPodman, h.Podman)
 		}
+		hasBoth := !slices.Contains(h.Missing, "nftables") && !slices.Contains(h.Missing, "iptables")
+		if h.RulesError != "" && hasBoth && !h.installed() {
+			return nil, "", fmt.Errorf("containers need a kernel in which nftables or iptables works; "+
+				"install its modules, or pass --containers=false: %s", h.RulesError)
+		}
 		wanted = append(wanted, "podman", "crun", "catatonit", "iptables")
-		if !nftablesPodman.exceeds(h.Podman) {
+		if !nftablesPodman.exceeds(h.Podman) || h.RulesError != "" && !h.installed() {
 			wanted = append(wanted, "nftables")
 		}
 	}

@@ -49,6 +49,13 @@ version_of() {
   if has "$1"; then "$@" | grep -o '[0-9][0-9.]*' | head -n 1; else offered "$1"; fi
 }
 
+# try_rules loads the rules of a private container into networks of their own, with the programs that a node would try.
+try_rules() {
+  unshare --net nft -f rules/nft && return
+  unshare --net iptables-restore --wait --noflush < rules/ipv4 &&
+    { [ ! -e /proc/net/if_inet6 ] || unshare --net ip6tables-restore --wait --noflush < rules/ipv6; }
+}
+
 # inspect SOCKET NODE_PORT ADMIN_PORT NAME... reports facts, from which the CLI decides what to do.
 inspect() {
   socket=$1
@@ -71,6 +78,7 @@ inspect() {
   for name; do getent ahosts "$name" > /dev/null || report unresolved "$name"; done
   for program in restic podman crun catatonit iptables; do has $program || report missing $program; done
   has nft || report missing nftables
+  try_rules 2> rules/errors || report rules_error "$(head -n 1 rules/errors)"
   [ -x /bin/kill ] || report missing procps
   [ -d /etc/pki/tls ] || [ -s /etc/ssl/certs/ca-certificates.crt ] || report missing ca-certificates
   report podman "$(version_of podman --version)"
@@ -92,7 +100,10 @@ install_packages() {
   elif has apt-get; then
     apt-get install -qy --no-install-recommends --no-remove -o DPkg::Lock::Timeout=600 -o DPkg::Options::=--force-confold "$@"
   else
-    dnf install -qy "$@"
+    # On the RHEL 9 family, podman contains catatonit, whose own package is in a disabled repository.
+    others=$(printf '%s\n' "$@" | sed '/^catatonit$/d')
+    [ -z "$others" ] || dnf install -qy $others || return
+    case " $* " in *' catatonit '*) has catatonit || dnf install -qy catatonit ;; esac
   fi
 }
 
@@ -121,7 +132,10 @@ check_unchanged() {
 # copy_files CONTAINERS sets up a new node.
 copy_files() {
   check_unchanged
-  if $1; then install -D -m 644 -t /etc/systemd/system/supnode.service.d files/containers.conf; fi
+  if $1; then
+    try_rules 2> rules/errors || fail "containers need a kernel in which nftables or iptables works: $(cat rules/errors)"
+    install -D -m 644 -t /etc/systemd/system/supnode.service.d files/containers.conf
+  fi
   if [ -x /usr/share/supnode/setup-accounts ]; then
     /usr/share/supnode/setup-accounts
   else # the host has the package of an earlier release, which would take auto for a user

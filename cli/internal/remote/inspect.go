@@ -147,6 +147,7 @@ func (t *Target) facts(found reports, loginIPs []string) provision.Inspected {
 		Machine:         found.first("@machine"),
 		Unresolved:      found["@unresolved"],
 		UnknownKey:      found.first("@unknown_key"),
+		RulesError:      found.first("@rules_error"),
 		CanInstall:      is("can_install"),
 		Missing:         found["@missing"],
 		Podman:          found.first("@podman"),

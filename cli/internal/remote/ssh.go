@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,6 +18,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/cli/internal/eventline"
+	"github.com/supnode/supnode/internal/container/privatenet"
 )
 
 //go:embed host.sh files
@@ -106,7 +108,10 @@ func isUnreachable(err error) bool {
 func writeArchive(w io.Writer, files map[string][]byte) error {
 	compressed, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // the level is valid
 	archive := tar.NewWriter(compressed)
-	for name, data := range files {
+	rules := privatenet.NetworkRules()
+	all := map[string][]byte{"rules/nft": []byte(rules.Nft), "rules/ipv4": []byte(rules.IPv4), "rules/ipv6": []byte(rules.IPv6)}
+	maps.Copy(all, files)
+	for name, data := range all {
 		err := archive.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: int64(len(data))})
 		if err == nil {
 			_, err = archive.Write(data)
