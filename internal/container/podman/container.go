@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -65,7 +66,8 @@ func CheckVariables(env []string) error {
 	return nil
 }
 
-// RunArgs stores a container's variables and returns the command line that starts it.
+// RunArgs stores a container's variables and returns the command line that starts it. Its first word is
+// podman, or the absolute path of a program that executes podman.
 //
 // Unless the container has a terminal, podman exits once it runs. In any case, it sends MAINPID to NOTIFY_SOCKET to pass its
 // role to conmon, which removes the container when it exits and then exits with its status.
@@ -97,7 +99,11 @@ func (e *Engine) RunArgs(ctx context.Context, c Container) ([]string, error) {
 	add(p.Hostname != "", "--hostname=%s", p.Hostname)
 	add(c.ResolvesHostname, "--add-host=%s:127.0.0.1", p.Hostname)
 	add(p.ReadOnly, "--read-only")
-	add(p.NoNewPrivileges, "--security-opt=no-new-privileges")
+	var launcher []string
+	if p.NoNewPrivileges {
+		launcher = noNewPrivsLauncher()
+	}
+	add(p.NoNewPrivileges && launcher == nil, "--security-opt=no-new-privileges")
 	add(p.ShmSize > 0, "--shm-size=%db", int64(p.ShmSize))
 	for _, mount := range p.Tmpfs {
 		add(true, "--tmpfs=%s", mount)
@@ -152,5 +158,5 @@ func (e *Engine) RunArgs(ctx context.Context, c Container) ([]string, error) {
 		add(true, "--secret=%s,type=env,target=%s", secret, name)
 	}
 	err := errors.Join(os.WriteFile(c.EnvFile, []byte(file.String()), 0o600), os.WriteFile(c.Permit, nil, 0o600))
-	return append(append(args, c.Image.ID), p.Args...), err
+	return slices.Concat(launcher, args, []string{c.Image.ID}, p.Args), err
 }

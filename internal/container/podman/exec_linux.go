@@ -41,6 +41,7 @@ func Exec(ctx context.Context, conmon int, cgroup *os.File, p Process) (status i
 	}
 	defer spec.Close()
 	specPath := fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), spec.Fd())
+	runtime = append(launcherOf(conmon), runtime...)
 	cmd := exec.CommandContext(ctx, runtime[0], append(runtime[1:], "exec", "--process", specPath, id)...)
 	cmd.Env, cmd.Dir, cmd.SysProcAttr = Environ(), "/", &syscall.SysProcAttr{Setsid: true, Setctty: p.Terminal != nil}
 	// The container may outlive a crash of this process, so the runtime gets a signal to pass on. The kernel

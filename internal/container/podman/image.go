@@ -91,8 +91,15 @@ func (e *Engine) describe(i inspection, d sup.Digest) (Image, error) {
 
 // configFile returns the path at which Podman keeps the configuration of an image. It is only a
 // shortcut: the file is missing if the image is in an additional store.
-func (e *Engine) configFile(id string) string {
-	return filepath.Join(e.storage().records, id, "="+base64.StdEncoding.EncodeToString([]byte(sup.DigestPrefix+id)))
+func (e *Engine) configFile(id string) string { return e.dataFile(id, sup.DigestPrefix+id) }
+
+// manifestFile is like configFile for one of the image's manifests or indexes.
+func (e *Engine) manifestFile(id string, d sup.Digest) string {
+	return e.dataFile(id, "manifest-"+string(d))
+}
+
+func (e *Engine) dataFile(id, key string) string {
+	return filepath.Join(e.storage().records, id, "="+base64.StdEncoding.EncodeToString([]byte(key)))
 }
 
 // healthcheck is a HEALTHCHECK instruction.

@@ -29,9 +29,6 @@ type entry struct {
 	Image
 	Used time.Time `json:"used"`
 	Kept bool      `json:"kept,omitempty"` // by the last collection, so the saved Used is out of date
-
-	tag     sup.Image // the key of the pull that found it last
-	digests []string  // all that Podman listed for it then, sorted
 }
 
 type pulled struct {
@@ -91,18 +88,6 @@ func (e *Engine) Stored(image sup.Image) (Image, bool) {
 	}
 	x.Used = time.Now()
 	return x.Image, true
-}
-
-// resolved returns the digest that a tag had when its image had the same digests as now, or "".
-func (e *Engine) resolved(tag sup.Image, digests []string) sup.Digest {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	for _, x := range e.inventory.Images {
-		if x.tag == tag && slices.Equal(x.digests, digests) {
-			return x.Digest
-		}
-	}
-	return ""
 }
 
 // forget drops every entry of an image that was removed from Podman.
@@ -204,8 +189,11 @@ func (e *Engine) pullAndRecord(ctx context.Context, by *pull, transport, name st
 
 // addLastingName gives an image a name that stays when its tag moves. Podman would otherwise prune the image
 // as dangling, and no longer find it by its repository and digest.
-func (e *Engine) addLastingName(ctx context.Context, repository string, image Image) error {
+func (e *Engine) addLastingName(ctx context.Context, repository string, image inspection) error {
 	name := fmt.Sprintf("%s:supnode-%.12s", repository, image.ID)
+	if slices.Contains(image.RepoTags, name) {
+		return nil
+	}
 	e.mu.Lock()
 	if p := e.inventory.Pulled[image.ID]; p != nil && !slices.Contains(p.Names, name) {
 		p.Names = append(p.Names, name)

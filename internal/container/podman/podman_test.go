@@ -122,3 +122,32 @@ func TestHealthchecksBecomeProbes(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAnUnconfinedProfileOfCrunIsLeft(t *testing.T) {
+	for profiles, want := range map[string]bool{
+		"": false,
+		"containers-default-0.50.1 (enforce)\nscrun (unconfined)\n": false,
+		"crun (unconfined)\nman_filter (enforce)\n":                 true,
+		"podman (unconfined)\n":                                     true,
+		"podman (unconfined)\ncrun (enforce)\n":                     false,
+	} {
+		if got := stacksNeedlessly(profiles); got != want {
+			t.Errorf("stacksNeedlessly(%q) = %t, want %t", profiles, got, want)
+		}
+	}
+}
+
+func TestConfigWithoutCredentialsIsRecognized(t *testing.T) {
+	for secret, want := range map[string]bool{
+		`{"auths": {"ghcr.io": {}}, "credsStore": "desktop"}`:   true,
+		`{"credsStore": "desktop"}`:                             true,
+		`{"auths": {"a.io": {}, "ghcr.io": {"auth": "YTpi"}}}`:  false,
+		`{"auths": {"a.azurecr.io": {"identitytoken": "abc"}}}`: false,
+		"user:password": false,
+		"":              false,
+	} {
+		if got := LacksCredentials([]byte(secret)); got != want {
+			t.Errorf("LacksCredentials(%q) = %t, want %t", secret, got, want)
+		}
+	}
+}

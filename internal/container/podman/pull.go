@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -44,14 +43,13 @@ type pullKey struct {
 
 // A pull is shared by all who need its image, and continues if they give up.
 type pull struct {
-	key     pullKey
-	began   time.Time
-	joined  atomic.Bool // by another request; see restartPolls
-	done    chan struct{}
-	added   bool     // Podman did not have the image
-	digests []string // see entry
-	image   Image    // set, like err, before done is closed
-	err     error
+	key    pullKey
+	began  time.Time
+	joined atomic.Bool // by another request; see restartPolls
+	done   chan struct{}
+	added  bool  // Podman did not have the image
+	image  Image // set, like err, before done is closed
+	err    error
 }
 
 type failure struct {
@@ -184,6 +182,9 @@ func (e *Engine) start(k pullKey, awaited bool) *pull {
 		if errors.Is(p.err, diskspace.ErrNoSpace) && e.makeRoom(ctx, p) {
 			p.image, p.err = e.fetchIntact(ctx, p)
 		}
+		if _, failed := errors.AsType[*commandError](p.err); failed && LacksCredentials([]byte(k.credentials)) {
+			p.err = fmt.Errorf("pull_secret %s: %w", NoCredentials, p.err)
+		}
 		if p.err != nil {
 			p.err = fmt.Errorf("cannot pull %s: %w", k.image.Short(), p.err)
 		}
@@ -207,13 +208,8 @@ func (e *Engine) finish(k pullKey, p *pull) {
 	}
 	switch {
 	case p.err == nil:
-		for _, x := range e.inventory.Images {
-			if x.tag == k.image {
-				x.tag = ""
-			}
-		}
 		delete(e.failures, key)
-		e.inventory.Images[key] = &entry{Image: p.image, Used: time.Now(), tag: k.image, digests: p.digests}
+		e.inventory.Images[key] = &entry{Image: p.image, Used: time.Now()}
 		e.save()
 	case key.Pinned() && e.ctx.Err() == nil && e.inventory.Images[key] == nil:
 		if e.failures[key].err == nil {
@@ -255,56 +251,10 @@ func (e *Engine) fetch(ctx context.Context, p *pull) (Image, error) {
 	if err != nil || digest != "" {
 		return image, err
 	}
-	// Registries limit the downloads of manifests. If the pull has added no digest, the tag has not moved.
-	p.digests = slices.Compact(slices.Sorted(slices.Values(found.RepoDigests)))
-	if image.Digest = e.resolved(k.image, p.digests); image.Digest != "" && !p.added {
-		return image, nil
-	}
 	if image.Digest, err = e.resolve(ctx, p, found, env); err != nil {
 		return Image{}, err
 	}
-	return image, e.addLastingName(ctx, repository, image)
-}
-
-var errTagMoved = errors.New("its tag changed during the pull; try again")
-
-// resolve returns the digest that a tag has in the registry. Podman does not report it. It lists every
-// digest under which it has seen the image, including that of one platform's manifest, which nodes of
-// another architecture could not run. The right one has the same manifest as the tag.
-func (e *Engine) resolve(ctx context.Context, p *pull, found inspection, env []string) (sup.Digest, error) {
-	repository, _, _ := p.key.image.Split()
-	var candidates []sup.Digest
-	for _, name := range found.RepoDigests {
-		_, digest, _ := strings.Cut(name, "@")
-		candidates = append(candidates, sup.Digest(digest))
-	}
-	slices.Sort(candidates)
-	if candidates = slices.Compact(candidates); len(candidates) == 1 {
-		return candidates[0], nil
-	}
-	manifest := func(name string) string {
-		out, err := e.runPull(ctx, command{args: []string{"manifest", "inspect", name}, env: env}, &p.joined)
-		if failed, ok := errors.AsType[*commandError](err); ok { // which quotes a manifest that is not an index
-			return strings.ReplaceAll(failed.text, name, "")
-		}
-		return out
-	}
-	want := manifest(string(p.key.image))
-	candidates = slices.DeleteFunc(candidates, func(d sup.Digest) bool { return strings.Contains(want, string(d)) })
-	if len(candidates) == 1 { // the tag is an index that lists all the others
-		return candidates[0], nil
-	}
-	for _, d := range candidates {
-		if name := repository + "@" + string(d); manifest(name) == want {
-			// Two errors can be equal too, so only a pull proves that other nodes get the same image.
-			same, err := e.pullAndRecord(ctx, p, "docker://", name, env)
-			if err == nil && same.ID != found.ID {
-				err = errTagMoved
-			}
-			return d, err
-		}
-	}
-	return "", errTagMoved
+	return image, e.addLastingName(ctx, repository, found)
 }
 
 // credentialsDir is in memory.
@@ -320,6 +270,27 @@ func (e *Engine) removeStale(parent, kind string) {
 	}
 }
 
+// NoCredentials describes a pull secret for which LacksCredentials is true.
+const NoCredentials = "is a config.json without credentials, as Docker writes it if credsStore or credHelpers is set; " +
+	"put USER:PASSWORD into the secret instead"
+
+// LacksCredentials reports whether a pull secret is a Docker config.json in which no entry has credentials. Public
+// images can still be pulled with it.
+func LacksCredentials(secret []byte) bool {
+	var config struct {
+		Auths map[string]struct{ Auth, IdentityToken string }
+	}
+	if json.Unmarshal(secret, &config) != nil {
+		return false
+	}
+	for _, entry := range config.Auths {
+		if entry.Auth != "" || entry.IdentityToken != "" {
+			return false
+		}
+	}
+	return true
+}
+
 // writeCredentials returns the variables that give podman the value of a pull secret.
 func (e *Engine) writeCredentials(repository, secret string) (env []string, remove func(), err error) {
 	if secret = strings.TrimSpace(secret); secret == "" {
@@ -332,8 +303,10 @@ func (e *Engine) writeCredentials(repository, secret string) (env []string, remo
 		registry, _, _ := strings.Cut(repository, "/")
 		secret = fmt.Sprintf(`{"auths": {%q: {"auth": %q}}}`, registry, base64.StdEncoding.EncodeToString([]byte(secret)))
 	}
-	if json.Unmarshal([]byte(secret), &config) != nil || len(config.Auths) == 0 {
+	if json.Unmarshal([]byte(secret), &config) != nil {
 		return nil, nil, errors.New(`pull_secret must hold USER:PASSWORD or a Docker config.json with "auths"`)
+	} else if len(config.Auths) == 0 {
+		return nil, nil, errors.New("pull_secret " + NoCredentials)
 	}
 	dir, err := os.MkdirTemp(credentialsDir, e.prefix+"auth-")
 	if err != nil {

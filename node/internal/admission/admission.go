@@ -43,6 +43,7 @@ type Checker struct {
 		Pin(context.Context, sup.Spec) (sup.Spec, *sup.Problem)
 		Inspect(sup.Image) (podman.Image, bool)
 		ResolveLinks(context.Context, sup.ImageSource, []string) []string
+		SecretWarnings(*sup.Spec) []string
 		Prefetch(context.Context, []fsm.Start)
 	}
 	Nodes interface {

@@ -56,6 +56,8 @@ type world struct {
 
 func (w *world) Lacks(string) bool { return w.fault == keyMissing }
 
+func (w *world) SecretWarnings(*sup.Spec) []string { return nil }
+
 func (w *world) ResolveLinks(_ context.Context, _ sup.ImageSource, paths []string) (resolved []string) {
 	for _, name := range paths {
 		resolved = append(resolved, strings.Replace(name, "/link", "/data", 1))

@@ -78,6 +78,9 @@ func (r *Runner) containerize(prepared *preparedTask) error {
 	prepared.request.Env = append(podman.Environ(), envNodeID+"="+r.config.NodeID)
 	prepared.readiness = containerReadiness(*p, spawn)
 	prepared.request.Args = args
+	if filepath.IsAbs(args[0]) {
+		prepared.request.Path = args[0]
+	}
 	// Podman reports the PID of conmon through the notify socket, so every container has one.
 	prepared.request.NotifySocket = cmp.Or(prepared.request.NotifySocket, dir+"/"+rand.Text())
 	prepared.request.Env = append(slices.Clip(prepared.request.Env), envNotifySocket+"="+prepared.request.NotifySocket)

@@ -15,7 +15,8 @@
 //
 // A dry run also pulls, on one node. "supnode apply" begins with a dry run and deploys the digests
 // that it found. That node gives the image a second tag, supnode-ID, so that the image keeps a name
-// when your tag moves.
+// when your tag moves. A tag keeps its recorded digest if a rebuild has changed only attestations, and
+// the registry still has that digest.
 //
 // A node pulls an image again if it was pruned, or damaged by a power loss. It syncs each new image to
 // disk, and checks all of its files if the pull has reused a layer that the node had not synced

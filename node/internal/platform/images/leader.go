@@ -99,7 +99,9 @@ func (l *Leader) Pin(ctx context.Context, spec sup.Spec) (sup.Spec, *sup.Problem
 	}
 	var eligible map[sup.ImageSource][]*fsm.Node
 	var all []*fsm.Node
+	var current map[sup.Image]sup.Image
 	l.server.View(func(s *fsm.State) {
+		current = recordedPins(s, fsm.TopLevel(spec.Name))
 		eligible = nodesByImage(s.Starts(&spec, spec.Creation(), preflight.MaxChildren))
 		all = slices.DeleteFunc(slices.Collect(s.Nodes()), func(n *fsm.Node) bool { return !n.Live() })
 		sources = slices.DeleteFunc(sources, func(source sup.ImageSource) bool { // Apply refuses these
@@ -113,7 +115,7 @@ func (l *Leader) Pin(ctx context.Context, spec sup.Spec) (sup.Spec, *sup.Problem
 			nodes = all
 		}
 		l.hold(ctx, source.Image)
-		reply, p := l.pullOnAny(ctx, source, nodes)
+		reply, p := l.pullOnAny(ctx, source, current[source.Image], nodes)
 		if p != nil {
 			return spec, p
 		}
@@ -163,11 +165,13 @@ func nodesByImage(starts []fsm.Start) map[sup.ImageSource][]*fsm.Node {
 }
 
 // pullOnAny asks one node for an image, if possible a node that has it, and the others only if that one fails.
-func (l *Leader) pullOnAny(ctx context.Context, source sup.ImageSource, nodes []*fsm.Node) (pullReply, *sup.Problem) {
+// current is the image to which its tag is pinned so far, if any.
+func (l *Leader) pullOnAny(ctx context.Context, source sup.ImageSource, current sup.Image, nodes []*fsm.Node) (pullReply, *sup.Problem) {
 	q, err := l.request(source)
 	if err != nil {
 		return pullReply{}, sup.InvalidSpec([]sup.FieldError{{Location: "pull_secret", Message: err.Error()}})
 	}
+	q.Current = current
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var reasons []sup.NodeReason
@@ -294,6 +298,17 @@ func (l *Leader) request(source sup.ImageSource) (pullRequest, error) {
 	}
 	q.Credentials = value
 	return q, nil
+}
+
+// SecretWarnings describes the pull secrets of a manifest with which images are pulled anonymously.
+func (l *Leader) SecretWarnings(spec *sup.Spec) (warnings []string) {
+	for _, source := range spec.Images() {
+		if q, err := l.request(source); err == nil && podman.LacksCredentials(q.Credentials) {
+			warnings = append(warnings, fmt.Sprintf("the pull secret %s %s", source.PullSecret, podman.NoCredentials))
+		}
+	}
+	slices.Sort(warnings)
+	return slices.Compact(warnings)
 }
 
 // currentUses returns State.ImageUses, at most maxAge old. It must not be called with l.mu.

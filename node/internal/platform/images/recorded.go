@@ -13,14 +13,19 @@ func AsRecorded(s *fsm.State, spec *sup.Spec) *sup.Spec {
 	if !slices.ContainsFunc(spec.Images(), func(source sup.ImageSource) bool { return !source.Image.Pinned() }) {
 		return spec
 	}
-	current, _ := s.Manifest(spec.Name, 0) // empty if there is none
+	return new(keepForVolumes(s, spec, nil).WithImages(recordedPins(s, spec.Name)))
+}
+
+// recordedPins maps the tags of a running supervisor's images to the pinned images.
+func recordedPins(s *fsm.State, name sup.Name) map[sup.Image]sup.Image {
+	current, _ := s.Manifest(name, 0) // empty if there is none
 	pins := addPins(map[sup.Image]sup.Image{}, current.Images())
-	for _, c := range current.Workers(spec.Name, sup.DeclaredWorkers) {
+	for _, c := range current.Workers(name, sup.DeclaredWorkers) {
 		if !c.HasNamedVolume() { // a child with a volume may have an older digest of the same tag
 			addPins(pins, c.Images())
 		}
 	}
-	return new(keepForVolumes(s, spec, nil).WithImages(pins))
+	return pins
 }
 
 // KeepForVolumes is AsRecorded for the children with a named volume, so that a deploy of another child
