@@ -75,6 +75,7 @@ func Sweep(ctx context.Context) (killed int, err error) {
 	for _, id := range runrecord.ExitedNodes() {
 		n, killErr := KillLeftovers(ctx, id)
 		killed, err = killed+n, errors.Join(err, killErr)
+		runrecord.UnmountExecutableDir(id)
 	}
 	return killed, err
 }
@@ -144,5 +145,6 @@ func writeRunRecord(dataDir, nodeID string) (*runrecord.Record, error) {
 			former.Remove()
 		} // else the next start tries again
 	}
+	runrecord.RemoveExecutableDir(nodeID) // one in /dev/shm outlasts a record that systemd has removed
 	return runrecord.Write(dataDir, nodeID)
 }

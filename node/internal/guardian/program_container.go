@@ -72,7 +72,8 @@ func (p Program) checkNetwork(c Config) error {
 func (p Program) volumes(allow Allow, bundle, files string) (mounts []string, err error) {
 	if files != "" {
 		// The option U makes Podman give the files to the container's user, whom only Podman can look up.
-		mounts = append(mounts, files+":"+files+":U")
+		// Without exec, it would copy noexec from /run.
+		mounts = append(mounts, files+":"+files+":U,exec")
 	}
 	if bundle != "" && p.Writable {
 		mounts = append(mounts, bundle+":"+bundle+":U")
@@ -100,8 +101,12 @@ func (p Program) volumes(allow Allow, bundle, files string) (mounts []string, er
 		case inside(bundle) && !p.Writable: // other commands share the bundle, so the mount becomes read-only
 			target, _, _ = strings.Cut(target, ":")
 			target += ":ro"
+		case inside(files) && strings.Contains(target, ":"):
+			target += ",exec"
+		case inside(files):
+			target += ":exec"
 		case readsTimeZone(volume):
-		case !inside(bundle) && !inside(files) && !allow.Permits(source) && !allow.withLinksResolved().Permits(source):
+		case !inside(bundle) && !allow.Permits(source) && !allow.withLinksResolved().Permits(source):
 			return nil,
 				fmt.Errorf("volume %s is not allowed on this node; add it or a glob that matches it to exec.containers.volumes (now: %s)",
 					source, allow)

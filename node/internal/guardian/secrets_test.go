@@ -108,12 +108,15 @@ func TestFilesBelongToOneIncarnation(t *testing.T) {
 			c.Users = Users{fmt.Sprint(user.Uid)}
 		}
 	})
+	parent, err := r.record.MakeExecutableDir()
+	if err != nil {
+		t.Skip("needs a file system in memory that can execute files:", err)
+	}
 	if wrong, _ := r.Startable(t.Context(), [][]json.RawMessage{sup.Args(p)}); wrong[0] != "" {
 		t.Errorf("the preflight check says: %s", wrong[0])
 	}
-	p.Command, p.Args = "/bin/sh", []string{p.Command} // /run may be mounted noexec
 	e := r.runWithSecret(p, "hunter2\n")
-	if dir, rest, _ := strings.Cut(e.Output, " "); filepath.Dir(dir) != r.record.SocketDir() || rest != "8 n1:[redacted]" {
+	if dir, rest, _ := strings.Cut(e.Output, " "); filepath.Dir(dir) != parent || rest != "8 n1:[redacted]" {
 		t.Errorf("got %+v", e)
 	}
 	p.Files["other"] = sup.File{Content: new("${TYPO}"), Expand: true}
@@ -121,7 +124,7 @@ func TestFilesBelongToOneIncarnation(t *testing.T) {
 		t.Errorf("got %+v", e)
 	}
 	await.True(t, "the files are removed", func() bool {
-		left, err := os.ReadDir(r.record.SocketDir())
+		left, err := os.ReadDir(parent)
 		return err == nil && len(left) == 0
 	})
 }

@@ -4,9 +4,12 @@ package guardian
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/hashicorp/go-hclog"
@@ -28,11 +31,7 @@ func (r *Runner) writeFiles(p Program, c Config, spawn agent.Spawn) (_ Program, 
 	case r.record == nil:
 		return p, "", errors.New("cannot write files: neither /run/supnode nor /dev/shm is writable on this node")
 	}
-	makeDir := r.record.MakeSocketDir
-	if p.Image != "" {
-		makeDir = r.record.MakePrivateDir
-	}
-	parent, err := makeDir()
+	parent, err := r.makeFilesParent(p)
 	if err != nil {
 		return p, "", err
 	}
@@ -58,6 +57,39 @@ func (r *Runner) writeFiles(p Program, c Config, spawn agent.Spawn) (_ Program, 
 	from.Listable = p.Image != ""
 	from.Readable = p.Image != "" && p.User == "" // the entrypoint may switch from root to an unknown user
 	return p, dir, childfiles.Write(dir, p.Files, from, uid, gid)
+}
+
+// makeFilesParent creates the directory that holds the directory of a program's files. If no file can be executed
+// there, that is an error only if the node would execute one itself, since "sh FILE" still works.
+func (r *Runner) makeFilesParent(p Program) (string, error) {
+	if p.Image != "" {
+		return r.record.MakePrivateDir()
+	}
+	if !childfiles.HasExecutable(p.Files, fileSources(r.config.Bundles, nil)) {
+		return r.record.MakeSocketDir()
+	}
+	dir, err := r.record.MakeExecutableDir()
+	if err == nil {
+		return dir, nil
+	}
+	for _, program := range p.programs() {
+		if p.isOwnFile(*program) {
+			return "", fmt.Errorf("cannot execute %s: %w; run it through its interpreter, or deliver it in a bundle", *program, err)
+		}
+	}
+	return r.record.MakeSocketDir()
+}
+
+// isOwnFile reports whether a command or probe names one of the program's files, directly or through its PATH.
+func (p Program) isOwnFile(program string) bool {
+	if strings.HasPrefix(program, sup.FilesDir) {
+		return true
+	}
+	return slices.ContainsFunc(filepath.SplitList(p.Env["PATH"]), func(dir string) bool {
+		below, inFiles := strings.CutPrefix(dir, sup.FilesDir)
+		_, listed := p.Files[path.Join(".", below, program)]
+		return inFiles && listed
+	})
 }
 
 // fileSources returns the sources of files, without any secrets.

@@ -80,6 +80,11 @@ func (r *Runner) startable(args []json.RawMessage) error {
 	if err := r.cgroups.Check(p.Limits); err != nil {
 		return err
 	}
+	if p.Image == "" && p.needsFilesToResolve() && r.config.Bundles != nil && r.record != nil {
+		if _, err := r.makeFilesParent(p); err != nil {
+			return err
+		}
+	}
 	p, known, err := p.withoutVolumes(r.config)
 	if err != nil || !known {
 		return err

@@ -18,8 +18,8 @@ children:
     hostname: db.test
     shm_size: 2MiB
     tmpfs: ["/scratch:size=1m", /cache]
-    files: {seed/1.sql: {content: seeded}}
-    volumes: ["${FILES_DIR}/seed:/seed", "VOLUMES:/db"]
+    files: {seed/1.sql: {content: seeded}, hook: {content: "#!/bin/sh\necho ran $0", mode: "755"}}
+    volumes: ["${FILES_DIR}/seed:/seed", "${FILES_DIR}/hook:/hook:ro", "VOLUMES:/db"]
     ready: {healthcheck: true}
     init_timeout: 2m
     shutdown_timeout: 0s
@@ -28,6 +28,7 @@ children:
       - -c
       - |
         echo "pid=$$ host=$(hostname) $(su app -c 'cat /seed/*') $(test -f /dev/stdin && echo private stdin)"
+        /hook; $FILES_DIR/hook
         grep -e /dev/shm -e /scratch /proc/mounts
         touch /file; echo $(grep NoNewPrivs /proc/self/status)
         mkdir -p /db/data; echo row > /db/data/rows; exec sleep 1000
@@ -47,7 +48,8 @@ func TestContainerOptions(t *testing.T) {
 	h.Refuses("supnode apply uncovered.yaml", "keeps data in /cache (VOLUME)")
 	s.Write("shop.yaml", s.Expand(optionsManifest))
 	h.Run("supnode apply --watch 0 shop.yaml")
-	h.Await("supnode logs shop/db", "pid=1 host=db.test seeded private stdin", "size=2048k", "size=1024k", "/file: Read-only", "NoNewPrivs: 1")
+	h.Await("supnode logs shop/db", "pid=1 host=db.test seeded private stdin", "size=2048k", "size=1024k", "/file: Read-only", "NoNewPrivs: 1",
+		"ran /hook", "ran /run/supnode/")
 	for _, name := range []string{"volumes/data/rows", "volumes/probed"} {
 		if text, err := os.ReadFile(s.Path(name)); string(text) != "row\n" {
 			t.Errorf("%s has %q, %v", name, text, err)

@@ -59,6 +59,24 @@ func Check(files map[string]sup.File, from Sources) error {
 	return w.addAll(files)
 }
 
+// HasExecutable reports whether Write would create a file that can be executed.
+func HasExecutable(files map[string]sup.File, from Sources) (found bool) {
+	for _, f := range files {
+		if mode, set := f.Perm(); set {
+			found = found || mode&0o111 != 0
+		} else if f.From != "" {
+			_ = fs.WalkDir(from.Bundle(f.From), ".", func(_ string, d fs.DirEntry, err error) error { // Write reports errors
+				if err == nil && d.Type().IsRegular() {
+					info, err := d.Info()
+					found = found || err == nil && info.Mode()&0o100 != 0
+				}
+				return err
+			})
+		}
+	}
+	return found
+}
+
 type writer struct {
 	Sources
 	dry     bool

@@ -113,10 +113,11 @@ func makePublicDir(dir string) error {
 	return os.Chmod(dir, 0o755)
 }
 
-// Remove deletes the record and the child sockets. It does nothing if n is nil.
+// Remove deletes the record, the child sockets and the files. It does nothing if n is nil.
 func (n *Record) Remove() {
 	if n != nil {
 		_ = errors.Join(os.Remove(n.Path), os.RemoveAll(n.SocketDir()))
+		RemoveExecutableDir(n.NodeID)
 	}
 }
 
