@@ -24,7 +24,7 @@ func freshHosts(t *testing.T, programs ...string) step {
 func debian13(t *testing.T) string {
 	cache, _ := os.UserCacheDir() // without one, the system is not found
 	system := filepath.Join(cache, "supnode-debian13")
-	if packages, _ := os.ReadFile(system + ".apt/Packages"); !strings.Contains(string(packages), "Package: ufw\n") {
+	if packages, _ := os.ReadFile(system + ".apt/Packages"); !strings.Contains(string(packages), "Package: firewalld\n") {
 		t.Skipf("Debian 13 has not been built; install mmdebstrap and dpkg-dev, and run testdata/build-debian13 %s as root", system)
 	}
 	return system
@@ -147,5 +147,15 @@ func TestContainersPassFirewalls(t *testing.T) {
 	runSteps(t, "testdata/firewalls.sh", build(t), []step{
 		bootHosts(t, debian13(t), "1", "busybox"),
 		{run: read(t, "testdata/firewalls.sh"), expect: []string{"…", "passed"}},
+	})
+}
+
+// The host has firewalld, dnf without the package catatonit, and no modules for iptables.
+func TestContainersRunOnTheRHELFamily(t *testing.T) {
+	machine.SkipUnlessRelease(t) // the tutorial runs containers for every change
+	t.Parallel()
+	runSteps(t, "testdata/rhel.sh", build(t), []step{
+		bootHosts(t, debian13(t), "1", "busybox"),
+		{run: read(t, "testdata/rhel.sh"), expect: []string{"…", "passed"}},
 	})
 }

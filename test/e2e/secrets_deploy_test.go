@@ -42,7 +42,8 @@ exec sleep 1000
 // other hosts and of the client.
 const isolateHost = `set -e
 mount --bind "hosts/$1" local
-for dir in hosts client /run /dev/shm; do mount -t tmpfs none "$dir"; done
+mount -t tmpfs -o nosuid,nodev,noexec none /run
+for dir in hosts client /dev/shm; do mount -t tmpfs none "$dir"; done
 shift; exec "$@"
 `
 

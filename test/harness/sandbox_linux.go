@@ -12,12 +12,14 @@ import (
 	"time"
 )
 
-// isolate prepares the namespaces. crun needs cgroup v2, even with cgroups disabled.
+// isolate prepares the namespaces. crun needs cgroup v2, even with cgroups disabled. /run has the options of
+// Debian and Ubuntu.
 const isolate = `set -e
 ip link set lo up
 mount -t cgroup2 none /sys/fs/cgroup 2> /dev/null || test -e /sys/fs/cgroup/cgroup.controllers
 mkdir -p /var/lib/containers /var/lib/cni
-for dir in /run /dev/shm /var/lib/containers /var/lib/cni; do mount -t tmpfs none $dir; done
+mount -t tmpfs -o nosuid,nodev,noexec none /run
+for dir in /dev/shm /var/lib/containers /var/lib/cni; do mount -t tmpfs none $dir; done
 iptables -t nat -S > /dev/null
 exec catatonit -- "$@"
 `

@@ -14,7 +14,7 @@
 //	sudo test/systemd/mkimage /var/tmp/guest   # once; a second argument selects the Debian release
 //	SUPNODE_TEST_IMAGE=/var/tmp/guest go test -tags integration -v -timeout 30m ./test/systemd   # -guest.run selects tests
 //
-// A third guest runs a first installation under the later systemd of Debian 13.
+// A third guest runs a first installation under the later systemd of Debian 13, and containers under its AppArmor.
 //
 //	sudo test/systemd/mkimage /var/tmp/trixie trixie
 //	SUPNODE_TEST_TRIXIE_IMAGE=/var/tmp/trixie go test -tags integration -v ./test/systemd

@@ -1,6 +1,7 @@
 # Boots the fresh hosts 10.0.0.N for each N in HOSTS, with systemd and sshd in their own namespaces. Their
 # network has no way out. Their files are in memory, and they share /mnt, which holds an APT repository.
 # They run the system from build-debian13 if SYSTEM names it, and otherwise this machine's /usr.
+# /run has noexec, as on Debian and Ubuntu. Host 2 is hardened: /tmp has noexec too, and its umask is 027.
 # The test also sets ROOT (the repository), CGROUP and LEASE_TTL.
 declare -A hosts
 mkdir bin disks
@@ -62,6 +63,7 @@ mkdir -p -m 1777 tmp var/tmp
 mount -n -t overlay overlay -o "lowerdir=$SYSTEM/usr,upperdir=$1/upper,workdir=$1/work" usr
 mount -n --bind -o ro /usr opt/usr
 mount -n --rbind "$SHARED" mnt
+mount -n -t tmpfs -o nosuid,nodev,noexec,mode=755 tmpfs run
 mount -n -t proc proc proc
 mount -n -t sysfs -o ro sysfs sys
 mount -n -t cgroup2 cgroup2 sys/fs/cgroup
@@ -96,6 +98,10 @@ ExecStartPre=+/bin/sed -i -e '/lease_ttl/d; s,https://acme.*directory,https://10
 # systemd would restart a node that has crashed. This shows its log to no_node_crashed.
 ExecStopPost=-+/bin/sh -c 'journalctl -u supnode -o cat > /mnt/stopped-${1##*/}.log'
 END
+if [ "${1##*/}" = 2 ]; then
+  mount -n -t tmpfs -o nosuid,nodev,noexec tmpfs /tmp
+  printf '[Service]\nUMask=027\n' | install -D -m 644 /dev/stdin /etc/systemd/system/service.d/umask.conf
+fi
 exec env -i container=test /usr/lib/systemd/systemd --unit=login.service
 BOOT
 

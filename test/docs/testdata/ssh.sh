@@ -4,8 +4,8 @@ init() { supnode init --ssh n1=10.0.0.1 "$@"; }
 pids() { for i in 1 2 3; do on $i systemctl show supnode -P MainPID; done; on 1 pgrep -x sleep; }
 running() { on "$1" sh -c 'main=$(systemctl show supnode -P MainPID); sha256sum < /proc/$(pgrep -x -P $main supnode || echo $main)/exe'; }
 
-# n2 has a talkative login, a strict umask and a /tmp that runs no programs. It is reached at a second address.
-on 2 sh -ec 'echo "printf welcome; umask 077" > /root/.bashrc; mount -t tmpfs -o noexec tmpfs /tmp; ip address add 10.0.0.22/24 dev eth0'
+# n2 has a talkative login and an even stricter umask. It is reached at a second address.
+on 2 sh -ec 'echo "printf welcome; umask 077" > /root/.bashrc; ip address add 10.0.0.22/24 dev eth0'
 n2=n2=10.0.0.2,10.0.0.22
 
 # A plan or a mistake changes nothing, here or on any host.

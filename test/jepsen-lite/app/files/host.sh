@@ -1,7 +1,8 @@
 # Boots the host $1 with the address $2 in new namespaces, and then does the work of the packaged systemd unit.
 hostname "$1"
 mount -n -t proc none /proc
-for dir in /run /dev/shm /tmp; do mount -n -t tmpfs none $dir; done
+mount -n -t tmpfs -o nosuid,nodev,noexec none /run
+for dir in /dev/shm /tmp; do mount -n -t tmpfs none $dir; done
 mount -n -o loop,discard,noinit_itable "/mnt/$1.disk" /var
 rm -f /var/filler
 mkdir -p /var/{tmp,lib/supnode-volumes,cache/supnode} /run/supnode /etc/supnode

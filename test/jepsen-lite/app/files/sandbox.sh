@@ -13,7 +13,8 @@ mount -n --move stage /mnt
 rmdir stage
 cd /mnt
 mount -n -t overlay -o lowerdir=/etc,upperdir=etc/upper,workdir=etc/work none /etc
-for dir in /run /dev/shm /var /tmp /sys/fs/cgroup; do mount -n -t tmpfs none $dir; done
+mount -n -t tmpfs -o nosuid,nodev,noexec none /run
+for dir in /dev/shm /var /tmp /sys/fs/cgroup; do mount -n -t tmpfs none $dir; done
 mount -n -t cgroup2 none /sys/fs/cgroup
 mkdir /var/tmp /var/lib
 
