@@ -12,11 +12,16 @@ func (s *State) Origin(app sup.Name) *sup.Origin {
 	if rec := s.Supervisor(app); rec != nil && rec.Spec.Origin != nil {
 		return rec.Spec.Origin
 	}
-	if t := s.trees.Get(app); t != nil {
-		for _, r := range slices.Backward(t.Revisions) {
-			if r.Spec.Origin != nil {
-				return r.Spec.Origin
-			}
+	t := s.trees.Get(app)
+	if t == nil {
+		return nil
+	}
+	if t.Stopped != nil && t.Stopped.Spec.Origin != nil { // an apply that changes only the origin adds no revision
+		return t.Stopped.Spec.Origin
+	}
+	for _, r := range slices.Backward(t.Revisions) {
+		if r.Spec.Origin != nil {
+			return r.Spec.Origin
 		}
 	}
 	return nil

@@ -3,6 +3,7 @@
 package upgrade
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -28,11 +29,20 @@ func TestUpgradeInPlaceKeepsCommands(t *testing.T) {
 	before, err := client.Children(ctx, "app")
 	expect.NoError(t, err)
 
+	// The current command leaves out the origin of a manifest for as long as the cluster cannot record it.
+	c.Via("n1").Run("git init -q site; cd site; git remote add origin git@git.test:site; echo 'name: site' > site.yaml; git add .")
+	apply := func(node string) { c.Via(node).Run(fmt.Sprintf("%q apply --watch 0 site/site.yaml", now)) }
+	apply("n1")
+
 	awaitDirectRoutes(c)
 	expect.NoError(t, os.Remove(installed))
 	expect.NoError(t, os.Symlink(now, installed))
 	c.Via("n1").CLI("nodes", "restart", "--all")
+	apply("n1")
+	apply("n2")
 	c.Via("n1").CLI("cluster", "upgrade")
+	apply("n1")
+	c.Via("n1").Run("supnode show site", "git.test/site")
 	c.Via("n1").CLI("nodes", "restart", "--all")
 
 	after, err := client.Children(ctx, "app")

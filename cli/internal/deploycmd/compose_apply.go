@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/cli/internal/compose"
+	"github.com/supnode/supnode/cli/internal/compose/classify"
 	"github.com/supnode/supnode/cli/internal/compose/masks"
 	"github.com/supnode/supnode/cli/internal/eventline"
 	"github.com/supnode/supnode/cli/internal/session"
@@ -40,10 +41,9 @@ func (c *command) preview(ctx context.Context, cl *httpclient.Client, f *applied
 	if p == nil {
 		defer upload.ShowPulls(ctx, c.Session, f.manifest.body())()
 		plain := f.manifest.body()
-		if f.manifest.part = c.origin.AddTo(plain, f.File); f.manifest.part != nil {
-			if err := f.ask(ctx, cl, true); !isTooOld(err) {
-				return err
-			}
+		f.manifest.part = c.origin.AddTo(plain, f.File)
+		if err := f.ask(ctx, cl, true); !isTooOld(err) || bytes.Equal(plain, f.manifest.part) {
+			return err
 		}
 		f.manifest.part = plain
 		return f.ask(ctx, cl, true)
@@ -107,7 +107,7 @@ func (c *command) askWithFallback(ctx context.Context, cl *httpclient.Client, f 
 		p.known.Version11 = true
 	case !p.known.Legacy && isTooOld(err):
 		p.known.Legacy = true
-	case f.Refused != "" && p.known.Images == nil && len(f.Images) > 0:
+	case f.Refused != "" && p.known.Images == nil && slices.ContainsFunc(f.Images, classify.DeclaresVolumes):
 		p.known.Images = f.Images // the cluster may want volumes for the images' paths
 	case err == nil && f.Refused == "", !p.omitInactive(cmp.Or(f.Refused, fmt.Sprint(err))):
 		return err

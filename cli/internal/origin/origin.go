@@ -31,15 +31,15 @@ func isFile(name string) bool {
 	return name != "stdin" && name != "/dev/stdin" && err == nil && info.Mode().IsRegular()
 }
 
-// AddTo returns a manifest with the origin of its file. It returns nil if the file has none, or names its own.
+// AddTo returns a manifest with the origin of its file. It changes nothing if the file has none, or names its own.
 func (o Options) AddTo(manifest []byte, file string) []byte {
 	var fields map[string]json.RawMessage
 	if !isFile(file) || json.Unmarshal(manifest, &fields) != nil || len(fields) == 0 || fields["origin"] != nil {
-		return nil
+		return manifest
 	}
 	origin := supervisor.Origin{Confirmed: o.confirmed}
 	if origin.Remote, origin.Tracked = localdir.RemoteOf(file); origin.Remote == "" {
-		return nil
+		return manifest
 	}
 	text, _ := json.Marshal(origin) // it has only strings and flags
 	// Encoding the manifest again could change the bytes of a behavior's arguments.

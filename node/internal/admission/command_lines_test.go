@@ -23,10 +23,10 @@ func TestSecretNeverArrivesAsItsReference(t *testing.T) {
 		argument + `"command": "/bin/sh", "args": ["-c", "db -p \"${PW}\""]`:         {"from arg_secrets to secrets"},
 
 		variable + `"command": "/db", "env": {"A": "$PWD/a", "B": "$2a$PW", "C": "${PW}", "D": "$${PW}"}`: nil,
-		variable + `"command": "/bin/sh", "args": ["-c", "$PW"]`:                                        nil,
-		variable + `"command": "/bin/sh", "args": ["-c", "db -p ${PW} ${SECRET:2}"]`:                    nil,
-		variable + `"command": "/bin/su", "args": ["app", "-c", "db -p $PW"]`:                           nil,
-		argument + `"command": "/bin/sh", "args": ["-c", "PW=${SECRET:PW}; db -p ${PW}"]`:               nil,
+		variable + `"command": "/bin/sh", "args": ["-c", "$PW"]`:                                          nil,
+		variable + `"command": "/bin/sh", "args": ["-c", "db -p ${PW} ${SECRET:2}"]`:                      nil,
+		variable + `"command": "/bin/su", "args": ["app", "-c", "db -p $PW"]`:                             nil,
+		argument + `"command": "/bin/sh", "args": ["-c", "PW=${SECRET:PW}; db -p ${PW}"]`:                 nil,
 	} {
 		w := newWorld(t)
 		w.do(fsm.Command{PutSecret: &fsm.PutSecret{Name: "password", Value: []byte("hunter2")}})

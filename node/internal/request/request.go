@@ -183,7 +183,9 @@ func Identify(cmd fsm.Command, key string) (*fsm.Request, error) {
 	// Earlier releases record neither replica sets nor explicit defaults, and may have seen this request.
 	if key != "" && (cmd.StartSupervisor != nil || cmd.ApplyManifest != nil || cmd.StartChild != nil) {
 		needs, _ := format.Needs(cmd)
-		for _, f := range []feature.Feature{feature.ReplicaSets, feature.VolumeDefaults, feature.ProtectedStarts, feature.CommandDefaults} {
+		for _, f := range []feature.Feature{
+			feature.ReplicaSets, feature.VolumeDefaults, feature.ProtectedStarts, feature.CommandDefaults, feature.ExplicitProjects,
+		} {
 			if f.In(needs) || f == feature.ReplicaSets && cmd.StartChild != nil {
 				continue
 			}

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
+
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 // sameOnEveryNode lists the paths that hold no data, which files often mount without :ro.
@@ -95,3 +97,6 @@ func OnlyPort(service types.ServiceConfig) int {
 	}
 	return ports[0]
 }
+
+// DeclaresVolumes reports whether an image has a VOLUME.
+func DeclaresVolumes(image sup.ResolvedImage) bool { return len(image.Config.Volumes) > 0 }
