@@ -3,6 +3,8 @@ package actor
 import (
 	"reflect"
 	"sync"
+
+	"github.com/supnode/supnode/internal/actors/stored"
 )
 
 // A ref compares equal only to those that are bound to the same node. A System therefore binds each ref
@@ -48,11 +50,9 @@ func isTransferred(f reflect.StructField) bool {
 }
 
 // bindDecoded binds the refs within the value that into points to, which has just been decoded.
-func (s *System) bindDecoded(into any) { binder{s, map[referent]bool{}}.bind(reflect.ValueOf(into)) }
-
-// unshareRefs replaces the maps and slices of refs within the value that state points to by copies. Binding writes
-// to them, and other actors may have the same defaults.
-func unshareRefs(state any) { binder{seen: map[referent]bool{}}.unshare(reflect.ValueOf(state)) }
+func (s *System) bindDecoded(into any) {
+	binder{s, map[stored.Referent]bool{}}.bind(reflect.ValueOf(into))
+}
 
 // bindReply is like bindDecoded for the reply to m.
 func (s *System) bindReply(m Message, into any) {
@@ -67,7 +67,7 @@ func (s *System) bound(m Message, decoded bool) Message {
 	if m.def.holdsRefs && m.Value != nil {
 		b := binder{sys: s}
 		if decoded {
-			b.seen = map[referent]bool{}
+			b.seen = map[stored.Referent]bool{}
 		}
 		m.Value = b.boundCopy(reflect.ValueOf(m.Value)).Interface()
 	}
@@ -78,22 +78,12 @@ func (s *System) bound(m Message, decoded bool) Message {
 type binder struct {
 	sys *System
 	// seen is nil unless the value was decoded. UnmarshalJSON and MigrateState can create cycles.
-	seen map[referent]bool
-}
-
-// A referent identifies what a pointer, slice or map refers to.
-type referent struct {
-	typ    reflect.Type
-	addr   any
-	length int
+	seen map[stored.Referent]bool
 }
 
 // follows reports whether to visit what v, a pointer, slice or map, refers to. It does so at most once.
 func (b binder) follows(v reflect.Value) bool {
-	r := referent{typ: v.Type(), addr: v.UnsafePointer()}
-	if v.Kind() == reflect.Slice {
-		r.length = v.Len()
-	}
+	r := stored.ReferentOf(v)
 	if b.seen == nil || b.seen[r] {
 		return false
 	}
@@ -136,51 +126,6 @@ func (b binder) bind(v reflect.Value) {
 			v.SetMapIndex(key, reflect.Value{})
 			v.SetMapIndex(b.boundCopy(key), value)
 		}
-	}
-}
-
-func (b binder) unshare(v reflect.Value) {
-	if !v.IsValid() || !holdsRefs(v.Type()) {
-		return
-	}
-	switch v.Kind() {
-	case reflect.Struct:
-		for f, field := range v.Fields() {
-			if isTransferred(f) {
-				b.unshare(field)
-			}
-		}
-	case reflect.Pointer:
-		if b.follows(v) {
-			b.unshare(v.Elem())
-		}
-	case reflect.Array:
-		for i := range v.Len() {
-			b.unshare(v.Index(i))
-		}
-	case reflect.Slice:
-		if v.Len() == 0 || !v.CanSet() {
-			return
-		}
-		isNew := b.follows(v)
-		v.Set(reflect.AppendSlice(reflect.Zero(v.Type()), v))
-		for i := 0; isNew && i < v.Len(); i++ {
-			b.unshare(v.Index(i))
-		}
-	case reflect.Map:
-		if v.Len() == 0 || !v.CanSet() {
-			return
-		}
-		isNew, copied := b.follows(v), reflect.MakeMapWithSize(v.Type(), v.Len())
-		element := reflect.New(v.Type().Elem()).Elem()
-		for key, value := range v.Seq2() {
-			element.Set(value)
-			if isNew {
-				b.unshare(element)
-			}
-			copied.SetMapIndex(key, element)
-		}
-		v.Set(copied)
 	}
 }
 

@@ -109,6 +109,9 @@ func (c *cell) kill(e Exit) {
 	if phase(c.phase.Load()) >= killed {
 		return
 	}
+	if m := c.more; m != nil && m.cleaningUp && m.background == 0 {
+		e = m.exit // a slow cleanup must not make a finished job run again
+	}
 	c.end(killed, e, context.Canceled)
 	if k := c.serving.Swap(nil); k != nil {
 		k.answer(nil, ErrOutcomeUnknown)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -65,5 +66,67 @@ func TestCleanupInterruptsTheGoroutineOfAKilledActor(t *testing.T) {
 		r.s.Kill(key("w"), 1)
 		r.exit("w", 1)
 		want(t, "notifications", fmt.Sprint(r.all()), "[started w 1 ended w 1 killed]")
+	})
+}
+
+func TestCleanupUnblocksReadersButWaitsForJobs(t *testing.T) {
+	for work, start := range map[time.Duration]func(*actor.Context, context.Context){
+		300 * time.Millisecond: func(*actor.Context, context.Context) {},
+		3 * time.Second:        func(_ *actor.Context, ctx context.Context) { actor.UntilKilled(ctx) },
+		4 * time.Second:        func(c *actor.Context, _ context.Context) { actor.UntilKilled(c) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r, connection := newRig(t), make(chan struct{})
+			var finished atomic.Bool
+			wantErr(t, r.within(r.spawn("w", 1), func(c *actor.Context) error {
+				c.Cleanup(func() {
+					want(t, fmt.Sprint("work of ", work, " finished before the cleanup"), finished.Load(), true)
+					close(connection)
+				})
+				c.Go(func(context.Context) error { <-connection; return nil })
+				c.Go(func(ctx context.Context) error {
+					start(c, ctx)
+					time.Sleep(work)
+					finished.Store(true)
+					return nil
+				})
+				c.Stop(nil)
+				return nil
+			}), nil)
+			want(t, "the exit", r.exit("w", 1).Reason, actor.Normal)
+		})
+	}
+}
+
+func TestSlowCleanupKeepsTheExitOfAFinishedJob(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		wantErr(t, r.within(r.spawn("w", 1), func(c *actor.Context) error {
+			c.Cleanup(func() { time.Sleep(actor.DefaultTerminate + time.Second) })
+			c.Stop(nil)
+			return nil
+		}), nil)
+		want(t, "the exit", r.exit("w", 1).Reason, actor.Normal)
+	})
+}
+
+func TestKilledActorExitsDespiteASlowCleanup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, connection := newRig(t), make(chan struct{})
+		var closed atomic.Bool
+		wantErr(t, r.within(r.spawn("w", 1), func(c *actor.Context) error {
+			c.Cleanup(func() { close(connection) })
+			c.Cleanup(func() { time.Sleep(time.Second); closed.Store(true) })
+			c.Go(func(context.Context) error { <-connection; return nil })
+			return nil
+		}), nil)
+		began := time.Now()
+		r.s.KillAll("node lease expired")
+		r.exit("w", 1)
+		if took := time.Since(began); took > 200*time.Millisecond {
+			t.Errorf("the exit took %s, which ends the process of a node that has lost its lease", took)
+		}
+		r.s.Close()
+		want(t, "Close waited for the cleanup", closed.Load(), true)
 	})
 }

@@ -2,13 +2,17 @@ package actor_test
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"fmt"
+	"math/big"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/actors/stored"
 	"github.com/supnode/supnode/internal/actors/wire"
 )
 
@@ -252,4 +256,118 @@ func TestRestoredLeavesSharedDefaultsWithRefsAlone(t *testing.T) {
 	wantErr(t, r.within(r.resume(`{"N":1}`), func(c *actor.Context) error { c.Restored(&got); return nil }), nil)
 	want(t, "the shared ref is unchanged", shared["/"][0] == unbound, true)
 	want(t, "the actor's ref is bound", got.Routes["/"][0] == r.s.Ref("s", "reader"), true)
+}
+
+type (
+	plan       struct{ Limit int }
+	hiddenPlan struct{ Hidden int }
+	tenant     struct {
+		*hiddenPlan
+		Plan, Trial *plan
+		Nested      struct{ Plans [1]*plan }
+		Any         any
+		Empty       map[string]int
+		Spare       []int
+		Raw         json.RawMessage
+		Big         *big.Int
+	}
+	migratedTenant struct{ Plan *plan }
+)
+
+func (*migratedTenant) StateVersion() int { return 1 }
+func (m *migratedTenant) MigrateState(_ int, old json.RawMessage) error {
+	return json.Unmarshal(old, m.Plan)
+}
+
+func TestRestoredWritesToNothingThatDefaultsShare(t *testing.T) {
+	free := &plan{10}
+	shared := tenant{hiddenPlan: &hiddenPlan{10}, Plan: free, Trial: free, Any: free, Empty: map[string]int{},
+		Spare: make([]int, 0, 1), Raw: json.RawMessage("10"), Big: big.NewInt(10)}
+	shared.Nested.Plans[0] = free
+	describe := func(s tenant) string {
+		encoded, _ := json.Marshal(s)
+		return string(encoded)
+	}
+	before := describe(shared)
+	const saved = `{"Hidden":1,"Plan":{"Limit":2},"Trial":{"Limit":3},"Nested":{"Plans":[{"Limit":4}]},"Any":{"Limit":5},` +
+		`"Empty":{"a":6},"Spare":[7],"Raw":8,"Big":9}`
+	r := newRig(t, withStore)
+	wantErr(t, r.within(r.resume(saved), func(c *actor.Context) error {
+		got := shared
+		for range 2 {
+			c.Restored(&got)
+			want(t, "the restored state", describe(got), saved)
+			got = shared
+		}
+		return nil
+	}), nil)
+	r = newRig(t, withStore)
+	wantErr(t, r.within(r.resume(`{"Limit":2}`), func(c *actor.Context) error { c.Restored(&migratedTenant{free}); return nil }), nil)
+	want(t, "the shared defaults", describe(shared), before)
+	want(t, "the spare capacity of the shared slice", shared.Spare[:1][0], 0)
+}
+
+func TestRestoredKeepsThePointerToTheWholeStateInAHandler(t *testing.T) {
+	r, own := newRig(t, withStore), &exported{1}
+	wantErr(t, r.within(r.resume(`{"n":2}`), func(c *actor.Context) error {
+		param := own
+		c.Restored(&param)
+		return nil
+	}), nil)
+	want(t, "the actor's state", own.N, 2)
+}
+
+func TestInterfaceKeepsTheTypeThatInitGaveIt(t *testing.T) {
+	type (
+		open    struct{ Cents int }
+		settled struct{ Cents int }
+		order   struct {
+			Stage any
+			Steps []any
+		}
+	)
+	for field, change := range map[string]func(*order){
+		"Stage":    func(o *order) { o.Stage = &settled{1} },
+		"Steps[0]": func(o *order) { o.Steps[0] = &settled{1} },
+	} {
+		r := newRig(t, withStore)
+		wantErrText(t, r.within(r.spawn("w", 1), func(c *actor.Context) error {
+			o := &order{&open{}, []any{&open{}}}
+			c.Restored(o)
+			o.Stage = &open{5}
+			wantErr(t, c.Checkpoint(o), nil)
+			change(o)
+			c.Restored(o)
+			if diff := cmp.Diff(&order{&open{5}, []any{&open{}}}, o); diff != "" {
+				t.Errorf("Restored after an unsaved change of %s (-want +got):\n%s", field, diff)
+			}
+			change(o)
+			return c.Checkpoint(o)
+		}), "state."+field+" would change from *actor_test.settled to *actor_test.open")
+	}
+}
+
+// streamed hides its field, and has only the marshalers of encoding/json/v2.
+type streamed struct{ n int }
+
+func (s streamed) MarshalJSONTo(e *jsontext.Encoder) error { return jsonv2.MarshalEncode(e, s.n) }
+func (s *streamed) UnmarshalJSONFrom(d *jsontext.Decoder) error {
+	return jsonv2.UnmarshalDecode(d, &s.n)
+}
+
+func TestTypesWithTheMarshalersOfJSONv2(t *testing.T) {
+	type price struct{ Cents streamed }
+	sent := price{streamed{7}}
+	r := newRig(t, withStore)
+	var state, message price
+	wantErr(t, r.within(r.spawn("w", 1), func(c *actor.Context) error {
+		defer c.Restored(&state)
+		return c.Checkpoint(sent)
+	}), nil)
+	want(t, "the state", state, sent)
+	encoded, err := wire.AppendAny(nil, sent)
+	wantErr(t, err, nil)
+	wantErr(t, wire.Read(encoded, &message), nil)
+	want(t, "the message", message, sent)
+	wantErr(t, stored.VerifyArgument([]byte(`{"Cents":7}`), sent), nil)
 }

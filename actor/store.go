@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/internal/actors/alarm"
+	"github.com/supnode/supnode/internal/actors/stored"
 	"github.com/supnode/supnode/internal/testenv/bubble"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -175,15 +176,28 @@ func (s *store) saveCrash() {
 
 // commit runs a write to the checkpoint store, unless the incarnation was killed.
 func (c *cell) commit(write func(ctx context.Context, seq uint64) error) error {
-	ctx := backgroundContext{c, killed}
+	var ctx context.Context = backgroundContext{c, killed}
 	if ctx.Err() != nil {
 		return ErrStale
+	}
+	if c.hasWaiter() {
+		ctx = stored.WithWaiter(ctx)
 	}
 	err := write(ctx, c.slot.sys.kept.Add(1))
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("checkpoint: %w: %w", ErrOutcomeUnknown, err)
 	}
 	return err
+}
+
+// hasWaiter reports whether a caller or another message waits for the incarnation. The store's mu is held.
+func (c *cell) hasWaiter() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	m := c.more
+	callQueued := c.in != nil && slices.ContainsFunc(c.in.s, func(e envelope) bool { return e.call != nil })
+	return c.serving.Load() != nil || len(m.deferred) > 0 || callQueued || c.is(starting) ||
+		m.store.receiving.id != "" || m.store.result != nil
 }
 
 func hasCode(err error, codes ...supervisor.Code) bool {
@@ -197,5 +211,6 @@ func isTooLarge(err error) bool {
 
 // isRejected reports whether a failed write is known to have had no effect.
 func isRejected(err error) bool {
-	return isTooLarge(err) || err == ErrNotKept || hasCode(err, supervisor.CodeOlderNodes, supervisor.CodeWrongStrategy)
+	return isTooLarge(err) || err == ErrNotKept ||
+		hasCode(err, supervisor.CodeOlderNodes, supervisor.CodeWrongStrategy, supervisor.CodeForbidden)
 }

@@ -166,6 +166,7 @@ type System struct {
 	workers               workers
 	busy, lost, noHandler atomic.Uint64
 	alarmFailures         atomic.Uint64
+	cleanups              sync.WaitGroup
 
 	mu        sync.RWMutex               // guards what follows
 	cells     keyed.Table[Key, cell]     // incarnations that have not exited
@@ -325,6 +326,7 @@ func (s *System) Close() {
 	s.mu.Unlock()
 	s.KillAll("node is shutting down")
 	<-s.empty
+	s.awaitCleanups()
 	s.workers.close()
 }
 

@@ -122,6 +122,32 @@ func TestFullRequestTableRefusesMessagesAndKeepsResults(t *testing.T) {
 	}
 }
 
+func TestLargeRepliesGiveWayButKeepTheirKeys(t *testing.T) {
+	s := newAccounts(t, 13, "template=:permanent").s
+	claim := func(k string) Result {
+		c := Command{Request: &Request{Key: k}, Deliver: &Deliver{Key: key("app", "alice"), Node: "n1", Claim: 1}}
+		return s.Apply(s.Index()+1, Entry{Commands: []Command{c}}).Results[0]
+	}
+	deliver := func(k string, reply []byte) {
+		if r := claim(k); r.Status != Pending {
+			t.Fatalf("the message %s: got %+v, want it admitted", k, r)
+		}
+		s.Apply(s.Index()+1, Entry{Commands: []Command{{Delivered: &Delivered{Request: k, Claim: 1, Outcome: &Outcome{Reply: reply}}}}})
+	}
+	large := make([]byte, MaxReply)
+	deliver("payment", large[:64])
+	deliver("oldest", large[:65])
+	for i := range MaxReplies / MaxReply {
+		deliver(fmt.Sprint(i), large)
+	}
+	deliver("newest", large)
+	for k, want := range map[string][2]int{"payment": {64, 0}, "oldest": {0, 65}, "newest": {MaxReply, 0}} {
+		if o := claim(k).Outcome; o == nil || [2]int{len(o.Reply), o.Unkept} != want {
+			t.Errorf("a retry of %s did not get %d bytes of reply and %d dropped ones", k, want[0], want[1])
+		}
+	}
+}
+
 func TestKeysOfNodesDoNotEvictKeysOfClients(t *testing.T) {
 	q := newRequests()
 	for i := range 20 {

@@ -12,6 +12,9 @@ const (
 	maxAdmittedReplies = MaxReplies - 128*MaxReply // leaves room for the replies of messages in progress
 )
 
+// maxSmallReply is the size up to which a reply stays as long as its key. maxKeys such replies fit into MaxReplies.
+const maxSmallReply = 64
+
 // request is the immutable record of a client request, stored under its key (S36).
 type request struct {
 	Key     string   `cbor:"1,keyasint"`
@@ -32,6 +35,7 @@ type requests struct {
 	// Outcomes under the keys that nodes generated, and that clients chose.
 	own, client ordered.Map[string, request]
 	replying    ordered.Map[string, request] // client requests with a stored reply
+	large       ordered.Map[string, request] // those of them above maxSmallReply
 	replies     int                          // total size of the stored replies
 }
 
@@ -39,7 +43,7 @@ func newRequests() requests {
 	key := func(r *request) string { return r.Key }
 	return requests{
 		pending: ordered.NewMap(key), delivering: ordered.NewMap(key), own: ordered.NewMap(key),
-		client: ordered.NewMap(key), replying: ordered.NewMap(key),
+		client: ordered.NewMap(key), replying: ordered.NewMap(key), large: ordered.NewMap(key),
 	}
 }
 
@@ -91,6 +95,9 @@ func (q *requests) keep(r *request) {
 	if n := len(r.Outcome.Reply); n > 0 {
 		ordered.Add(&q.replying, r)
 		q.replies += n
+		if n > maxSmallReply {
+			ordered.Add(&q.large, r)
+		}
 	}
 }
 
@@ -98,22 +105,39 @@ func (q *requests) keep(r *request) {
 func (q *requests) forget(key string) {
 	ordered.Delete(&q.client, key)
 	if r := q.replying.Get(key); r != nil {
-		ordered.Delete(&q.replying, key)
-		q.replies -= len(r.Outcome.Reply)
+		q.uncountReply(r)
 	}
+}
+
+func (q *requests) uncountReply(r *request) {
+	ordered.Delete(&q.replying, r.Key)
+	if len(r.Outcome.Reply) > maxSmallReply {
+		ordered.Delete(&q.large, r.Key)
+	}
+	q.replies -= len(r.Outcome.Reply)
 }
 
 // forgetReplies takes the oldest replies out of their outcomes until limit bytes are left.
 func (q *requests) forgetReplies(limit int) {
 	for q.replies > limit {
-		r := *ordered.First(&q.replying)
-		o := *r.Outcome
-		o.Reply, o.Unkept = nil, len(o.Reply)
-		r.Outcome = &o
-		ordered.Delete(&q.replying, r.Key)
-		q.replies -= o.Unkept
-		ordered.Set(&q.client, &r)
+		q.forgetReply(*ordered.First(&q.replying))
 	}
+}
+
+// forgetLargeReplies is like forgetReplies, but keeps the small ones.
+func (q *requests) forgetLargeReplies(limit int) {
+	for q.replies > limit && q.large.Len() > 0 {
+		q.forgetReply(*ordered.First(&q.large))
+	}
+}
+
+// forgetReply keeps the key of r, so that a retry is not delivered again.
+func (q *requests) forgetReply(r request) {
+	q.uncountReply(&r)
+	o := *r.Outcome
+	o.Reply, o.Unkept = nil, len(o.Reply)
+	r.Outcome = &o
+	ordered.Set(&q.client, &r)
 }
 
 // expire forgets outcomes that are too old at cluster time now, and the oldest ones beyond limit. As long

@@ -19,6 +19,8 @@ import (
 var gateChecks = map[string]func(tb){
 	"deliver:RetainedResults":          checkFullTableAdmitsMessages,
 	"completeDelivery:RetainedResults": checkNewestReplyIsKept,
+	"completeDelivery:EvictedReplies":  checkOldestReplyIsKept,
+	"noRoomForMessage:EvictedReplies":  checkRepliesRefuseMessages,
 	"expireRequests:RetainedResults":   checkOldestKeyIsEvicted,
 	"forgetNode:Volumes":               checkLostServerIsUnknown,
 	"leftOverOrphans:LastingState":     checkUpgradeRetainsAnAwaitedKey,
@@ -62,6 +64,32 @@ func checkFullTableAdmitsMessages(t tb) {
 func checkNewestReplyIsKept(t tb) {
 	if o := deliverPastLimit(t); o == nil || len(o.Reply) != MaxReply {
 		t.Fatal("version 3 has dropped the newest reply instead of the oldest")
+	}
+}
+
+// fillReplies claims more deliveries at version 12 than their replies have room for, and then completes them.
+func fillReplies(t tb) *State {
+	w := newWorldOf(t, 12)
+	w.register("n1")
+	var claims, results []Command
+	for i := range MaxReplies/MaxReply + 1 {
+		request := strconv.Itoa(i)
+		claims = append(claims, Command{Request: &Request{Key: request}, Deliver: &Deliver{Key: key("app", "a"), Node: "n1", Claim: 1}})
+		results = append(results, Command{Delivered: &Delivered{Request: request, Claim: 1, Outcome: &Outcome{Reply: make([]byte, MaxReply)}}})
+	}
+	w.s.Apply(w.s.index+1, Entry{Commands: append(claims, results...)})
+	return w.s
+}
+
+func checkOldestReplyIsKept(t tb) {
+	if o, _, _ := fillReplies(t).Outcome("0"); len(o.Reply) != MaxReply {
+		t.Fatal("version 12 has dropped the oldest reply instead of the newest")
+	}
+}
+
+func checkRepliesRefuseMessages(t tb) {
+	if fillReplies(t).noRoomForMessage() == nil {
+		t.Fatal("version 12 admits a message although the replies are full")
 	}
 }
 

@@ -20,7 +20,7 @@ func (tx *txn) deliver(key string, c *Deliver) Result {
 	// A Deliver without a recipient makes an operator's action take effect once. The limit does not apply
 	// to it, so that message traffic cannot lock operators out.
 	if tx.has(feature.RetainedResults) && c.Key != (sup.Key{}) {
-		if p := tx.requests.noRoomForMessage(); p != nil {
+		if p := tx.noRoomForMessage(); p != nil {
 			return refused(p)
 		}
 	}
@@ -28,16 +28,21 @@ func (tx *txn) deliver(key string, c *Deliver) Result {
 }
 
 // noRoomForMessage returns a problem if the result of another message could displace an earlier one.
-func (q *requests) noRoomForMessage() *sup.Problem {
+func (s *State) noRoomForMessage() *sup.Problem {
 	const remedy = "results expire after 24 hours, so try again later or send the message without an idempotency key"
-	switch {
-	case q.client.Len()+q.delivering.Len() > maxMessageKeys:
+	switch used, limit := s.MessageKeys(); {
+	case used > limit:
 		return busy(fmt.Sprintf("the results of %d idempotency keys are stored; %s", maxMessageKeys, remedy), maxMessageKeys)
-	case q.replies >= maxAdmittedReplies:
+	case s.requests.replies >= maxAdmittedReplies && !s.has(feature.EvictedReplies):
 		return busy(fmt.Sprintf("%d bytes of replies are stored under idempotency keys; %s",
 			maxAdmittedReplies, remedy), maxAdmittedReplies)
 	}
 	return nil
+}
+
+// MessageKeys returns the number of clients' idempotency keys, and the number beyond which messages with a key are refused.
+func (s *State) MessageKeys() (used, limit int) {
+	return s.requests.client.Len() + s.requests.delivering.Len(), maxMessageKeys
 }
 
 // completeDelivery records the outcome of a delivery.
@@ -52,6 +57,9 @@ func (tx *txn) completeDelivery(c *Delivered) Result {
 		return Result{Status: OK}
 	}
 	o := c.Outcome.Kept()
+	if tx.has(feature.EvictedReplies) {
+		tx.requests.forgetLargeReplies(MaxReplies - len(o.Reply))
+	}
 	if tx.has(feature.RetainedResults) && tx.requests.replies+len(o.Reply) > MaxReplies {
 		o.Reply, o.Unkept = nil, len(o.Reply) // drop this reply rather than evict an earlier one
 	}

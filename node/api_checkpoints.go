@@ -15,6 +15,7 @@ import (
 	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/format/feature"
 	"github.com/supnode/supnode/node/internal/request"
+	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -39,6 +40,9 @@ func (n *Node) PutCheckpoint(ctx context.Context, child sup.Ref, state []byte) e
 func (n *Node) commitCheckpoints(ctx context.Context, all []fsm.Checkpoint) []error {
 	errs := make([]error, len(all))
 	refused, err := n.atLeader.checkpoint.Call(ctx, all)
+	if half := len(all) / 2; half > 0 && hasCode(err, sup.CodeForbidden) { // one refused write must not fail the others
+		return append(n.commitCheckpoints(ctx, all[:half]), n.commitCheckpoints(ctx, all[half:])...)
+	}
 	if err == nil && len(refused) != len(all) {
 		err = fmt.Errorf("the leader returned %d results for %d checkpoints", len(refused), len(all))
 	}
@@ -51,7 +55,7 @@ func (n *Node) commitCheckpoints(ctx context.Context, all []fsm.Checkpoint) []er
 }
 
 // authorizeCheckpoints lets a node save the checkpoints of its own children. Other writes need the
-// operator role. So does creating a key; without it, a message waits until its recipient exists.
+// operator role.
 func (n *Node) authorizeCheckpoints(ctx context.Context, from sup.NodeName, all []fsm.Checkpoint) error {
 	for _, c := range all {
 		if c.Inc.IsZero() {
@@ -60,11 +64,46 @@ func (n *Node) authorizeCheckpoints(ctx context.Context, from sup.NodeName, all 
 		if at := n.runsAt(c.Key, c.Inc); at != "" && at != from {
 			return &sup.Problem{Code: sup.CodeForbidden, Node: from, Detail: fmt.Sprintf("child %s does not run on node %s", c.Key, from)}
 		}
-		for i, m := range c.Sends {
-			c.Sends[i].Create = m.Create && n.authorize(ctx, from, sup.RoleOperator) == nil
+		for _, m := range c.Sends {
+			if !m.Create {
+				continue
+			}
+			if err := n.authorizeKey(ctx, from, m.To); hasCode(err, sup.CodeSupervisorNotFound) {
+				return &sup.Problem{Code: sup.CodeForbidden, Node: from, Detail: fmt.Sprintf(
+					"a message from agent %s cannot create %s, because its supervisor does not exist; start it first", from, m.To)}
+			} else if err != nil {
+				return err
+			}
 		}
 	}
 	return nil
+}
+
+// authorizeKey authorizes the creation of a key without arguments. That is part of messaging an actor, so a node may do
+// it on its own behalf, unless the template would run a command.
+func (n *Node) authorizeKey(ctx context.Context, from sup.NodeName, k sup.Key) error {
+	err := n.authorize(ctx, from, sup.RoleOperator)
+	if rpc.CallerOf(ctx).Client != nil || !hasCode(err, sup.CodeForbidden) {
+		return err
+	}
+	s := n.server()
+	if s == nil || !s.IsLeader() { // another node may not know the template yet
+		return n.router.NotLeader()
+	}
+	s.replica.FSM.View(func(state *fsm.State) {
+		rec := state.Supervisor(k.Supervisor)
+		if rec == nil {
+			err = state.NoChild(k)
+		} else if createsOnlyActors(rec.Spec) && (rec.Op == nil || createsOnlyActors(rec.Op.Next)) {
+			err = nil
+		}
+	})
+	return err
+}
+
+// createsOnlyActors reports whether spec, which may be nil, has the template of a Go behavior or none.
+func createsOnlyActors(spec *sup.Spec) bool {
+	return spec == nil || spec.ChildTemplate == nil || spec.ChildTemplate.Behavior != sup.ExecBehavior
 }
 
 // runsAt returns the node of an incarnation, or "" if the local replica does not know it.

@@ -341,6 +341,17 @@ var (
 			"of their limit.",
 		Remedy: "keep less state", OwnRemedy: true,
 	})
+	HandlerPanicked = declare(Kind{
+		Name: "handler_panicked", Severity: Warning, Title: "A handler on NODE has panicked",
+		Meaning: "The handler of an [entity](../guides/durable-actors.md#transactions) has panicked in the last ten minutes.",
+		Remedy:  "read the stack in the node's log", OwnRemedy: true,
+	})
+	IdempotencyKeys = declare(Kind{
+		Name: "idempotency_keys", Severity: Warning, Title: "The idempotency keys are nearly used up",
+		Meaning: "The [idempotency keys](../guides/go-api.md#retry-after-an-unknown-outcome) of the last 24 hours use 80% " +
+			"of their limit.",
+		Remedy: "send fewer messages with a key", OwnRemedy: true,
+	})
 	RetainedKeys = declare(Kind{
 		Name: "retained_keys", Severity: Warning, Title: "Too much saved state is retained",
 		Meaning: "The [state of stopped supervisors and removed children](../guides/durable-actors.md#rules), which is never " +

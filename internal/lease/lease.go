@@ -110,6 +110,8 @@ type Offer struct {
 	After uint64          `cbor:"3,keyasint,omitempty"`
 	From  sup.Key         `cbor:"4,keyasint"`
 	Data  []byte          `cbor:"5,keyasint"`
+	// Failures counts the earlier attempts to deliver the message.
+	Failures int `cbor:"1375,keyasint,omitempty" since:"13,optional"`
 }
 
 // RestartReply reports that a RestartStep was applied or refused.

@@ -44,9 +44,10 @@ type Send struct {
 
 // Offer is a durable message from the cluster's queue; see lease.Offer.
 type Offer struct {
-	After uint64
-	From  ref.Key
-	Data  []byte
+	After    uint64
+	From     ref.Key
+	Data     []byte
+	Failures int
 }
 
 // Result removes a durable message from the cluster's queue or, if Error is set, postpones it.

@@ -12,6 +12,8 @@ import (
 type Defaults struct {
 	of      reflect.Type
 	encoded unique.Handle[string] // shared, because all actors of a behavior tend to have the same; zero for a zero value
+	// prepared has only the pointers that encoding/json could not create, or is nil if the defaults have none.
+	prepared *reflect.Value
 }
 
 // DefaultsOf returns the current value of state as its defaults.
@@ -23,6 +25,10 @@ func DefaultsOf(state any) Defaults {
 	}
 	if encoded, err := json.Marshal(state); err == nil { // otherwise Checkpoint reports the error
 		d.encoded = unique.Make(string(encoded))
+	}
+	if isPrepared(v, 0) {
+		d.prepared = new(reflect.New(v.Type()).Elem())
+		prepareLike(*d.prepared, v, 0)
 	}
 	return d
 }
@@ -49,6 +55,9 @@ func (d Defaults) Reset(state any) {
 		encoded = []byte(d.encoded.Value())
 	}
 	clearMerged(reflect.ValueOf(state), encoded, true)
+	if v := indirect(state); d.prepared != nil && v.CanAddr() && v.Type() == d.prepared.Type() {
+		prepareLike(v, *d.prepared, 0)
+	}
 	if d.HasValues() {
 		_ = json.Unmarshal(encoded, state) // the checkpoint that follows has the same type, and reports the error
 	}
@@ -66,7 +75,7 @@ func clearMerged(v reflect.Value, encoded []byte, absent bool) {
 	switch v.Kind() {
 	case reflect.Map:
 		if v.CanSet() && v.Len() > 0 {
-			v.Set(reflect.MakeMap(v.Type())) // other actors may share the old one
+			v.Set(reflect.MakeMap(v.Type()))
 		}
 	case reflect.Slice:
 		if v.CanSet() && v.Len() > 0 && v.Type().Elem().Kind() != reflect.Interface { // those may be prepared
@@ -86,19 +95,17 @@ func clearMerged(v reflect.Value, encoded []byte, absent bool) {
 // clearElements empties a slice. If init has set fields in its elements that are not saved, such as a connection,
 // it keeps as many elements as encoded has, and zeroes only their saved fields.
 func clearElements(v reflect.Value, encoded []byte) {
-	if !holdsUnsaved(v, 0) {
+	if !holdsUnsaved(v, 0) && !isPrepared(v, 0) {
 		v.SetZero()
 		return
 	}
 	var elements []json.RawMessage
 	_ = json.Unmarshal(encoded, &elements) // decoding reports a value of another type
 	n := min(v.Len(), len(elements))
-	kept := reflect.MakeSlice(v.Type(), n, n) // other actors may share the old one
-	reflect.Copy(kept, v)
+	v.Set(v.Slice3(0, n, n))
 	for i := range n {
-		clearMerged(kept.Index(i), elements[i], true)
+		clearMerged(v.Index(i), elements[i], true)
 	}
-	v.Set(kept)
 }
 
 // holdsUnsaved reports whether v has a nonzero field that encoding/json would leave in place.
@@ -164,11 +171,4 @@ func lookUp(members map[string]json.RawMessage, name string) (json.RawMessage, b
 }
 
 // hasExportedFields reports whether encoding/json decodes the struct type t field by field.
-func hasExportedFields(t reflect.Type) bool {
-	for f := range t.Fields() {
-		if hasEncodedData(f) {
-			return !decodesItself(t)
-		}
-	}
-	return false
-}
+func hasExportedFields(t reflect.Type) bool { return !isOpaque(t) && !decodesItself(t) }

@@ -81,7 +81,7 @@ func TestVerifyAcceptsOrdinaryState(t *testing.T) {
 			t.Errorf("verifying a %T returned %v, want no error", state, err)
 		}
 	}
-	if !Prepared(&box[*box[any]]{&box[any]{new(int)}}) || Prepared(s) {
+	if DefaultsOf(&box[*box[any]]{&box[any]{new(int)}}).prepared == nil || DefaultsOf(s).prepared != nil {
 		t.Error("only a pointer in an interface makes a state prepared")
 	}
 }

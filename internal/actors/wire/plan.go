@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"reflect"
 	"slices"
 	"strings"
@@ -161,7 +162,9 @@ func reachable(f reflect.StructField) bool {
 // hasMarshalers reports whether t can both marshal and unmarshal itself as JSON or text.
 func hasMarshalers(t reflect.Type) bool {
 	p := reflect.PointerTo(t)
-	return p.Implements(jsonWriter) && p.Implements(jsonReader) || p.Implements(textWriter) && p.Implements(textReader)
+	writes := p.Implements(jsonWriter) || p.Implements(reflect.TypeFor[jsonv2.MarshalerTo]())
+	reads := p.Implements(jsonReader) || p.Implements(reflect.TypeFor[jsonv2.UnmarshalerFrom]())
+	return writes && reads || p.Implements(textWriter) && p.Implements(textReader)
 }
 
 // fieldsOf names fields as encoding/json does, falling back to the Go names on a conflict.

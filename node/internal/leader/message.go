@@ -40,7 +40,9 @@ func (m *Machine) examineMessages(k sup.Key) {
 	case c.Phase == fsm.Running:
 		s.review.setEarlier(k, m.now+offerRepeatInterval)
 		if v := m.members[c.Node]; v != nil && v.connected() {
-			v.offers = append(v.offers, lease.Offer{Key: k, Inc: c.Inc, After: c.Exchanged, From: next.From, Data: next.Send.Data})
+			v.offers = append(v.offers, lease.Offer{
+				Key: k, Inc: c.Inc, After: c.Exchanged, From: next.From, Data: next.Send.Data, Failures: next.Retry.Attempts,
+			})
 			m.markUnsent(v)
 		}
 	}

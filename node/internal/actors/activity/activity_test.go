@@ -83,3 +83,12 @@ func TestTimingIsBoundedAndResumes(t *testing.T) {
 		}
 	})
 }
+
+func TestIdempotencyKeysAreReportedBeforeTheyRunOut(t *testing.T) {
+	if found := scarceKeys(559_999, 700_000); len(found) != 0 {
+		t.Errorf("below 80%% of the keys: %+v, want no problem", found)
+	}
+	if found := scarceKeys(560_000, 700_000); len(found) != 1 || !strings.Contains(found[0].Detail, "700000") {
+		t.Errorf("at 80%% of the keys: %+v, want a problem that names the limit", found)
+	}
+}

@@ -96,7 +96,8 @@ func (r *Runner) Kill(k agent.Kill) {
 
 // Offer passes a durable message to its recipient.
 func (r *Runner) Offer(o agent.Offer) {
-	r.system.Offer(keyOf(o.Key), actor.Incarnation(o.Inc.Token()), alarm.Offer{After: o.After, From: keyOf(o.From), Data: o.Data})
+	r.system.Offer(keyOf(o.Key), actor.Incarnation(o.Inc.Token()),
+		alarm.Offer{After: o.After, From: keyOf(o.From), Data: o.Data, Failures: o.Failures})
 }
 
 // Lease implements agent.Runner.

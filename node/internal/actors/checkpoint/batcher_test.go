@@ -55,7 +55,7 @@ func TestCheckpointsAreBatched(t *testing.T) {
 		began := time.Now()
 		for i := range 3 * maxBatch / 2 {
 			go func() {
-				k := write{fsm.Checkpoint{Key: childKey(i), Seq: uint64(i)}, make(chan error, 1)}
+				k := write{checkpoint: fsm.Checkpoint{Key: childKey(i), Seq: uint64(i)}, done: make(chan error, 1)}
 				b.waiting <- k
 				if err := <-k.done; (err == odd) != (i%2 == 1) {
 					t.Errorf("checkpoint %d: %v", i, err)
