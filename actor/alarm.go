@@ -15,6 +15,8 @@ type AlarmChange struct {
 	at      time.Time
 	message *Message // nil = cancel
 	to      *Ref     // set by Send
+	// prepared is the result of store.prepare, if a transaction has called it.
+	prepared *alarm.Alarm
 }
 
 // SetAlarm returns the change that [Context.SetAlarm] makes.
@@ -35,11 +37,18 @@ func CancelAlarm(name string) AlarmChange { return AlarmChange{name: name} }
 //
 // The type of m can change between programs like that of the state; see [Context.Restored].
 func (c *Context) SetAlarm(name string, at time.Time, m Message) error {
-	return c.cell.changeAlarms(SetAlarm(name, at, m))
+	return c.changeAlarm(SetAlarm(name, at, m))
 }
 
 // CancelAlarm removes an alarm, if it exists. Once it has returned nil, no handler starts for that alarm.
-func (c *Context) CancelAlarm(name string) error { return c.cell.changeAlarms(CancelAlarm(name)) }
+func (c *Context) CancelAlarm(name string) error { return c.changeAlarm(CancelAlarm(name)) }
+
+func (c *Context) changeAlarm(change AlarmChange) error {
+	if c.cell.isEntity {
+		return errEntity
+	}
+	return c.cell.changeAlarms(change)
+}
 
 // Alarm returns the time of the pending alarm with the given name.
 func (c *Context) Alarm(name string) (at time.Time, ok bool) {
@@ -70,21 +79,14 @@ func (c *cell) changeAlarms(changes ...AlarmChange) error {
 func (s *store) changed(changes []AlarmChange, trace string) ([]*alarm.Alarm, error) {
 	next := slices.Clone(s.pending)
 	for _, change := range changes {
-		if change.to != nil {
-			a, err := s.newMessage(*change.to, *change.message)
-			if err != nil {
-				return nil, fmt.Errorf("cannot send a durable message to %s: %w", *change.to, err)
-			}
-			a.Trace = trace
-			next = append(next, a)
-			continue
+		a, err := s.prepare(change, trace)
+		if err != nil {
+			return nil, err
 		}
-		next = slices.DeleteFunc(next, named(change.name))
-		if change.message != nil {
-			a, err := s.cell.newAlarm(change)
-			if err != nil {
-				return nil, fmt.Errorf("cannot set the alarm %q: %w", clipped(change.name), err)
-			}
+		if !isSend(change) {
+			next = slices.DeleteFunc(next, named(change.name))
+		}
+		if a != nil {
 			next = append(next, a)
 		}
 	}
@@ -92,9 +94,30 @@ func (s *store) changed(changes []AlarmChange, trace string) ([]*alarm.Alarm, er
 	return next, nil
 }
 
+// prepare returns the alarm or durable message that a change adds, or nil. mu is held.
+func (s *store) prepare(change AlarmChange, trace string) (a *alarm.Alarm, err error) {
+	switch {
+	case change.prepared != nil, change.message == nil:
+		return change.prepared, nil
+	case isSend(change):
+		if a, err = s.newMessage(*change.to, *change.message); err != nil {
+			return nil, fmt.Errorf("cannot send a durable message to %s: %w", *change.to, err)
+		}
+		a.Trace = trace
+	default:
+		if a, err = s.cell.newAlarm(change); err != nil {
+			return nil, fmt.Errorf("cannot set the alarm %q: %w", clipped(change.name), err)
+		}
+	}
+	return a, nil
+}
+
 func (c *cell) newAlarm(change AlarmChange) (*alarm.Alarm, error) {
 	if why := badName(change.name); why != "" {
 		return nil, errors.New(why)
+	}
+	if _, err := change.at.UTC().MarshalText(); err != nil {
+		return nil, err
 	}
 	m, err := pack(*change.message)
 	if err == nil {

@@ -59,6 +59,13 @@ func (c *cell) failDeferring(k *call, wait uint64, err error) {
 }
 
 func (l *deferredReply) answer(reply any, err error) {
+	if l.call != nil {
+		l.send(l.cell.outgoing(l.form, l.typ, reply, err))
+	}
+}
+
+// send completes the call with the result of cell.outgoing.
+func (l *deferredReply) send(reply any, err error) {
 	if l.call == nil {
 		return
 	}
@@ -68,7 +75,6 @@ func (l *deferredReply) answer(reply any, err error) {
 	delete(c.more.deferred, l)
 	c.resumeDrain()
 	c.mu.Unlock()
-	reply, err = c.outgoing(l.form, l.typ, reply, err)
 	if open := c.slot.sys.o.Open; open != nil && !open() { // A2
 		reply, err = nil, ErrOutcomeUnknown
 	}

@@ -16,6 +16,9 @@ import (
 // sent are still delivered; before format 6, Delete fails until they have been. If the outcome is unknown,
 // the actor crashes, and restarts unless it was deleted.
 func (c *Context) Delete() error {
+	if c.cell.isEntity {
+		return errEntity
+	}
 	s := c.cell.store()
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -184,21 +184,24 @@ func (c *cell) outgoing(form form, typ string, reply any, err error) (any, error
 		}
 		return nil, failed
 	}
-	var b []byte
-	switch form {
-	case asValue:
+	if form == asValue {
 		return reply, nil
-	case asJSON:
-		if b, err = json.Marshal(reply); err != nil {
-			err = fmt.Errorf("cannot encode the reply as JSON: %w", err)
-		}
-	case asWire:
-		if b, err = wire.AppendAny(nil, reply); err != nil {
-			err = fmt.Errorf("cannot encode the reply: %w", err)
-		}
 	}
+	b, err := encodeReply(form, reply)
 	if err != nil {
 		return nil, &MessageError{Node: node, Key: key, Type: typ, Answer: true, Err: err}
+	}
+	return b, nil
+}
+
+// encodeReply encodes a reply as JSON or for the wire.
+func encodeReply(form form, reply any) (b []byte, err error) {
+	if form == asJSON {
+		if b, err = json.Marshal(reply); err != nil {
+			return nil, fmt.Errorf("cannot encode the reply as JSON: %w", err)
+		}
+	} else if b, err = wire.AppendAny(nil, reply); err != nil {
+		return nil, fmt.Errorf("cannot encode the reply: %w", err)
 	}
 	return b, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"runtime/pprof"
 	"strconv"
+	"sync/atomic"
 	"time"
 )
 
@@ -22,6 +23,10 @@ type behaviorInfo struct {
 	name   string
 	times  chan time.Duration // has spare room, so that slow handlers are not dropped
 	labels context.Context
+
+	// For entities:
+	lastPanic atomic.Pointer[handlerPanic]
+	keysOf    atomic.Pointer[string] // the last supervisor whose children were found to be keys
 }
 
 func newBehaviorInfo(b Behavior) *behaviorInfo {
@@ -30,8 +35,8 @@ func newBehaviorInfo(b Behavior) *behaviorInfo {
 		set.Size = DefaultMailbox
 	}
 	return &behaviorInfo{
-		set, b.Name(), make(chan time.Duration, 2*maxHandlerTimes),
-		pprof.WithLabels(context.Background(), pprof.Labels(LabelBehavior, b.Name())),
+		Mailbox: set, name: b.Name(), times: make(chan time.Duration, 2*maxHandlerTimes),
+		labels: pprof.WithLabels(context.Background(), pprof.Labels(LabelBehavior, b.Name())),
 	}
 }
 

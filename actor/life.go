@@ -160,6 +160,9 @@ func (c *cell) callTerminate(reason Reason) {
 		}
 	}()
 	c.rescueTimers()
+	if c.isEntity {
+		c.group().deleteIfEmpty()
+	}
 	c.server.Terminate(&Context{cell: c}, reason)
 }
 
@@ -180,7 +183,7 @@ func stackOfPanic() string {
 		case strings.HasPrefix(f.Function, "runtime.") && n == 0: // runtime frames above the panic site
 		case strings.HasSuffix(f.Function, "(*cell).handle"), strings.HasSuffix(f.Function, "(*cell).callInit"),
 			strings.HasSuffix(f.Function, "(*cell).callTerminate"), strings.HasSuffix(f.Function, "(*cell).callCleanup"),
-			strings.HasSuffix(f.Function, "(*cell).runBackground"):
+			strings.HasSuffix(f.Function, "(*cell).runBackground"), strings.HasSuffix(f.Function, "(*group).runHandler"):
 			return b.String()
 		default:
 			fmt.Fprintf(&b, "%s\n\t%s:%d\n", f.Function, f.File, f.Line)

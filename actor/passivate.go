@@ -1,6 +1,7 @@
 package actor
 
 import (
+	"context"
 	"fmt"
 	"time"
 )
@@ -93,14 +94,26 @@ func (t *idleTimer) fire() {
 	warned := t.warned
 	t.asked = true
 	c.mu.Unlock()
-	err := c.slot.sys.o.Passivate(backgroundContext{c, stopping}, c.slot.key, c.inc)
+	stays, err := t.ask(backgroundContext{c, stopping})
 	if err != nil && !warned && !c.ending() {
 		c.ctx.Logger().Warn("passivation failed; will retry", "error", err)
 	}
 	c.mu.Lock()
-	if t.warned = err != nil; !c.ending() {
+	t.warned, t.asked = err != nil, !stays
+	if !stays && !c.ending() {
 		t.timer.Reset(max(t.timeout, passivateRetry))
 	}
+}
+
+// ask requests passivation, unless the actor is an entity that is not a key, and stays running.
+func (t *idleTimer) ask(ctx context.Context) (stays bool, err error) {
+	c := t.cell
+	if c.isEntity {
+		if isKey, err := c.isKey(ctx); !isKey {
+			return err == nil, err
+		}
+	}
+	return false, c.slot.sys.o.Passivate(ctx, c.slot.key, c.inc)
 }
 
 // pendingTimers returns the timers set with After that have not been handled. mu is held.

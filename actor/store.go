@@ -36,6 +36,7 @@ type AlarmWrite struct {
 // asking the cluster, and a canceled alarm cannot be in transit.
 type store struct {
 	cell    *cell
+	group   *group       // nil unless the actor is an entity
 	offer   *alarm.Offer // waits for its turn in the mailbox; guarded by cell.mu
 	unsaved error        // why cell.diverged was last set; guarded by cell.mu
 
@@ -195,9 +196,9 @@ func (c *cell) hasWaiter() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	m := c.more
-	callQueued := c.in != nil && slices.ContainsFunc(c.in.s, func(e envelope) bool { return e.call != nil })
-	return c.serving.Load() != nil || len(m.deferred) > 0 || callQueued || c.is(starting) ||
-		m.store.receiving.id != "" || m.store.result != nil
+	hasCaller := c.serving.Load() != nil || len(m.deferred) > 0 || c.is(starting)
+	hasMessage := m.store.receiving.id != "" || m.store.result != nil
+	return hasCaller || hasMessage || c.in != nil && slices.ContainsFunc(c.in.s, func(e envelope) bool { return e.call != nil })
 }
 
 func hasCode(err error, codes ...supervisor.Code) bool {

@@ -20,6 +20,8 @@ var sampleBodies = map[string]string{
 	"signal-child":        `{"signal": "SIGHUP"}`,
 	"call-child":          `{"type": "t"}`,
 	"cast-to-child":       `{"type": "t"}`,
+	"call-key":            `{"type": "t"}`,
+	"cast-to-key":         `{"type": "t"}`,
 	"call-name":           `{"type": "t"}`,
 	"cast-to-name":        `{"type": "t"}`,
 	"put-name":            `{"supervisor": "x", "child": "x"}`,
@@ -65,7 +67,11 @@ func TestEveryWriteHonoursIdempotencyKey(t *testing.T) {
 				t.Errorf("%s does not declare %s; embed Writing in its input", op.OperationID, keyHeader)
 				continue
 			}
-			w := f.ask(op.Method, parameter.ReplaceAllString(path, "x"), cmp.Or(sampleBodies[op.OperationID], "{}"), key)
+			target := parameter.ReplaceAllString(path, "x")
+			if slices.ContainsFunc(op.Parameters, func(p *huma.Param) bool { return p.Name == "key" && p.Required }) {
+				target += "?key=x"
+			}
+			w := f.ask(op.Method, target, cmp.Or(sampleBodies[op.OperationID], "{}"), key)
 			if !regexp.MustCompile(`"code": ?"idempotency_key_reused"`).Match(w.Body.Bytes()) {
 				t.Errorf("%s ignored the key, or needs an entry in sampleBodies: %d %s", op.OperationID, w.Code, w.Body)
 			}

@@ -157,6 +157,8 @@
 //
 // # Other benchmarks
 //
+// "go run ./bench/entities" compares a durable counter with etcd, which must be in PATH.
+//
 // Run these with "go test -tags integration PACKAGE -run '^$' -bench NAME".
 //
 //   - "./supnodetest ClientCall". Measurement: A Go client's call to an actor, against a plain HTTP

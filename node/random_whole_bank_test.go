@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/actor/entity"
 	"github.com/supnode/supnode/internal/poll"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -55,8 +56,45 @@ func (w *whole) bank() []workload {
 	}
 }
 
+// accountEntities is accountBehavior for the seeds whose accounts are entities.
+func (b *bank) accountEntities(fails func() bool) actor.Behavior {
+	kind := entity.New[account]("account")
+	kind.Supervisor, kind.IdleTimeout = accounts, 300*time.Millisecond
+	kind.OnCall(depositCall, func(tx *entity.Tx[account], d deposit) (int, error) {
+		tx.State.Saved = append(tx.State.Saved, d.ID)
+		tx.Send(kind.Ref(tx, d.To), creditCast.With(d.ID))
+		tx.SetAlarm(fmt.Sprint("a", d.ID), tx.Now().Add(b.upTo(time.Second)), ringCast.With(d.ID))
+		if fails() {
+			return 0, errFlaky
+		}
+		return d.ID, nil
+	})
+	kind.OnCast(creditCast, func(tx *entity.Tx[account], id int) error {
+		if _, seen := b.offered.LoadOrStore(id, true); seen {
+			b.note("%s", redelivered)
+		}
+		tx.State.Credited = append(tx.State.Credited, id)
+		if fails() {
+			return errFlaky
+		}
+		return nil
+	})
+	kind.OnCast(ringCast, func(tx *entity.Tx[account], id int) error {
+		tx.State.Rung = append(tx.State.Rung, id)
+		return nil
+	})
+	kind.OnCall(readCall, func(tx *entity.Tx[account], _ struct{}) (account, error) { return tx.State, nil })
+	return kind
+}
+
+// hasEntities alternates with each round of the scenarios.
+func (b *bank) hasEntities() bool { return *wholeEntities || b.seed/uint64(len(scenarios))%2 == 0 }
+
 func (b *bank) accountBehavior(*process) []actor.Behavior {
 	fails := func() bool { return b.flaky.Load() && b.chance(0.3) }
+	if b.hasEntities() {
+		return []actor.Behavior{b.accountEntities(fails)}
+	}
 	behavior := actor.New("account", func(c *actor.Context, _ struct{}) (*account, error) {
 		a := &account{}
 		c.Restored(a)
@@ -101,9 +139,10 @@ func (b *bank) deposit(ctx context.Context, p *process) error {
 	send := func(ctx context.Context, p *process) error { return b.send(ctx, p.node.Load(), d) }
 	err := send(ctx, p)
 	unanswered, ok := errors.AsType[*actor.NoAnswerError](err)
+	refused := ok && !unanswered.Begun && !keyed || b.hasEntities() && errors.As(err, new(*actor.HandlerError))
 	b.mu.Lock()
 	if p.alive.Err() == nil {
-		b.deposits[d.ID].Acked, b.deposits[d.ID].Refused = err == nil, ok && !unanswered.Begun && !keyed
+		b.deposits[d.ID].Acked, b.deposits[d.ID].Refused = err == nil, refused
 	}
 	b.mu.Unlock()
 	if keyed && b.stays(p) && err == nil {

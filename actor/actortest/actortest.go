@@ -2,10 +2,10 @@
 // before the function that sends it returns, and messages to other children are recorded. Most tests need
 // only these names:
 //
-//   - [Start] starts an [Actor], and [Secret] supplies a secret to it.
+//   - [Start] starts an [Actor], which may be an entity. [Secret] and [Key] supply its secrets and its key.
 //   - [Call], [Cast] and [Deliver] send it messages, and [Actor.Sent] lists those that it has sent.
 //   - [Actor.FireAlarm] or testing/synctest drives a behavior that depends on time.
-//   - [Actor.Restart] tests what it saves, and continues after a rollback.
+//   - [Actor.Restart] tests what it saves, and continues after a rollback, such as one after [Actor.FailCommit].
 //
 // For example:
 //
@@ -26,6 +26,7 @@ import (
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/internal/actors/actorhost"
 	"github.com/supnode/supnode/internal/actors/alarm"
+	"github.com/supnode/supnode/internal/actors/keytext"
 	"github.com/supnode/supnode/internal/actors/stored"
 )
 
@@ -71,6 +72,8 @@ type Actor struct {
 	written chan struct{} // closed and replaced when alarms is written
 	answer  func(Sent) (any, error)
 	watched []*watching
+
+	failsCommit bool
 }
 
 // Start starts b with args, each encoded as JSON as in a child spec. It fails the test if init
@@ -85,6 +88,11 @@ func Start(t testing.TB, b actor.Behavior, args ...any) *Actor {
 func Secret(name, value string) any { return secret{name, value} }
 
 type secret struct{ name, value string }
+
+// Key gives the actor the ID of an entity with this key, in place of [Child]. Pass it like a [Secret].
+func Key(text string) any { return key(text) }
+
+type key string
 
 // Far is like Start, but encodes all messages and replies as if they crossed nodes.
 func Far(t testing.TB, b actor.Behavior, args ...any) *Actor {
@@ -135,8 +143,12 @@ func begin(t testing.TB, b actor.Behavior, o actorhost.Options, from saved, args
 	a.cluster.system = a.system
 	t.Cleanup(a.system.Close)
 	a.ref = a.system.Ref(Supervisor, Child)
-	spec := actorhost.Spec{Key: a.ref.Key(), Incarnation: 1, Behavior: b.Name(), State: from.state, Alarms: from.alarms}
+	spec := actorhost.Spec{Incarnation: 1, Behavior: b.Name(), State: from.state, Alarms: from.alarms}
 	for i, v := range args {
+		if k, ok := v.(key); ok {
+			a.ref = a.system.Ref(Supervisor, string(keytext.ID(string(k))))
+			continue
+		}
 		if s, ok := v.(secret); ok {
 			if spec.Secrets == nil {
 				spec.Secrets = map[string][]byte{}
@@ -153,6 +165,7 @@ func begin(t testing.TB, b actor.Behavior, o actorhost.Options, from saved, args
 		}
 		spec.Args = append(spec.Args, raw)
 	}
+	spec.Key = a.ref.Key()
 	if err := a.system.Spawn(spec); err != nil {
 		return nil, err
 	}
@@ -236,8 +249,28 @@ func (a *Actor) Kept(state any) bool {
 func (a *Actor) keep(_ context.Context, _ actor.Key, _ actor.Incarnation, _ uint64, state []byte) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if a.takeFailure() {
+		return errCommit
+	}
 	a.kept = state
 	return nil
+}
+
+// FailCommit makes the actor's next commit fail without effect, as if the cluster had not answered. The actor then
+// exits, unless it has only changed an alarm, and [Actor.Restart] continues from what it had saved.
+func (a *Actor) FailCommit() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.failsCommit = true
+}
+
+var errCommit = errors.New("the test has made the commit fail")
+
+// takeFailure reports whether this commit fails. mu is held.
+func (a *Actor) takeFailure() bool {
+	fails := a.failsCommit
+	a.failsCommit = false
+	return fails
 }
 
 // Answer sets the function that replies to the actor's outgoing calls. f must return the reply type

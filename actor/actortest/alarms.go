@@ -90,6 +90,9 @@ func (a *Actor) latestState() []byte {
 func (a *Actor) keepAlarms(_ context.Context, w actorhost.AlarmWrite) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if a.takeFailure() {
+		return errCommit
+	}
 	if a.alarms = w.Alarms; w.State != nil {
 		a.kept = w.State
 	}

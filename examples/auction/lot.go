@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/actor/entity"
 )
 
 // Bid is an offer for a lot.
@@ -47,48 +48,38 @@ func (l *lot) MigrateState(_ int, old json.RawMessage) error {
 	return err
 }
 
-// save commits a change. After an error the outcome is unknown, so the actor restarts from its checkpoint.
-func save(c *actor.Context, state any, alarms ...actor.AlarmChange) error {
-	err := c.CheckpointWith(state, alarms...)
-	if err != nil {
-		c.Stop(err)
-	}
-	return err
-}
+func (l *lot) result() Result { return Result{Bid{l.Bidder, l.Cents / 100}, l.Closed} }
 
-// lotBehavior runs one auction per key. Every handler is idempotent, so callers retry after any
+// newLots runs one auction per key. Every handler is idempotent, so callers retry after any
 // error. announce is called at least once with the final result.
-func lotBehavior(announce func(lot string, r Result)) actor.Behavior {
-	result := func(l *lot) Result { return Result{Bid{l.Bidder, l.Cents / 100}, l.Closed} }
-	b := actor.New("lot", func(c *actor.Context, _ struct{}) (*lot, error) {
-		l := &lot{}
-		c.Restored(l)
-		c.PassivateAfter(100 * time.Millisecond)
-		return l, nil
+func newLots(announce func(lot string, r Result)) *entity.Kind[lot] {
+	lots := entity.New[lot]("lot")
+	lots.Supervisor, lots.IdleTimeout = "lots", 100*time.Millisecond
+	lots.OnCall(Open, func(tx *entity.Tx[lot], until time.Time) (struct{}, error) {
+		tx.SetAlarm("close", until, closeLot.With(struct{}{}))
+		return struct{}{}, nil
 	})
-	actor.OnCall(b, Open, func(c *actor.Context, l *lot, until time.Time) (struct{}, error) {
-		return struct{}{}, save(c, l, actor.SetAlarm("close", until, closeLot.With(struct{}{})))
-	})
-	actor.OnCall(b, Place, func(c *actor.Context, l *lot, bid Bid) (leads bool, err error) {
+	lots.OnCall(Place, func(tx *entity.Tx[lot], bid Bid) (leads bool, err error) {
 		switch {
-		case bid == result(l).Best: // a retry
+		case bid == tx.State.result().Best: // a retry
 			return true, nil
-		case l.Closed:
+		case tx.State.Closed:
 			return false, ErrClosed
-		case 100*bid.Euros <= l.Cents:
+		case 100*bid.Euros <= tx.State.Cents:
 			return false, nil
 		}
-		l.Bidder, l.Cents = bid.Bidder, 100*bid.Euros
-		return true, save(c, l)
+		tx.State.Bidder, tx.State.Cents = bid.Bidder, 100*bid.Euros
+		return true, nil
 	})
-	actor.OnCall(b, Inspect, func(_ *actor.Context, l *lot, _ struct{}) (Result, error) { return result(l), nil })
-	actor.OnCast(b, closeLot, func(c *actor.Context, l *lot, _ struct{}) error {
-		l.Closed = true
-		if err := c.Checkpoint(l); err != nil {
-			return err // the alarm is retried
+	lots.OnCall(Inspect, func(tx *entity.Tx[lot], _ struct{}) (Result, error) { return tx.State.result(), nil })
+	lots.OnCast(closeLot, func(tx *entity.Tx[lot], _ struct{}) error {
+		if tx.State.Closed {
+			announce(tx.Key(), tx.State.result())
+			return nil
 		}
-		announce(c.Self().Key().Child, result(l))
+		tx.State.Closed = true // the result is final only once this has committed, so announce it in the next alarm
+		tx.SetAlarm("close", tx.Now(), closeLot.With(struct{}{}))
 		return nil
 	})
-	return b
+	return lots
 }

@@ -1,4 +1,4 @@
-// Auction runs timed auctions: one actor on demand per lot, which a durable alarm closes.
+// Auction runs timed auctions: one entity per lot, which a durable alarm closes.
 //
 //	go run ./examples/auction dev
 //
@@ -15,19 +15,15 @@ import (
 	"github.com/supnode/supnode"
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/node"
-	"github.com/supnode/supnode/supervisor"
 )
 
-var lots = supervisor.Options{
-	Name: "lots", Strategy: supervisor.SimpleOneForOne, Selector: supervisor.RoundRobin,
-	ChildTemplate: &supervisor.ChildSpec{Behavior: "lot"},
-}
+var lots = newLots(func(lot string, r Result) {
+	fmt.Printf("%s goes to %s for %d euros\n", lot, r.Best.Bidder, r.Best.Euros)
+})
 
 func main() {
 	behaviors := actor.NewRegistry()
-	behaviors.Register(lotBehavior(func(lot string, r Result) {
-		fmt.Printf("%s goes to %s for %d euros\n", lot, r.Best.Bidder, r.Best.Euros)
-	}))
+	behaviors.Register(lots)
 	supnode.MainWith(supnode.Program{Behaviors: behaviors, Beside: keepSelling})
 }
 
@@ -46,14 +42,10 @@ func keepSelling(ctx context.Context, n *node.Node) error {
 
 // sell opens a lot for five seconds and bids on it.
 func sell(ctx context.Context, n *node.Node) error {
-	h, err := supervisor.Ensure(ctx, n, lots)
-	if err != nil {
+	if _, err := lots.Ensure(ctx, n); err != nil {
 		return err
 	}
-	lot, err := h.GetOrStart(ctx, supervisor.ChildID("lot-of-"+n.Name()))
-	if err != nil {
-		return err
-	}
+	lot := lots.Ref(n, "lot-of-"+string(n.Name()))
 	if _, err := Open.Call(ctx, lot, time.Now().Add(5*time.Second)); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/actor/actortest"
@@ -13,9 +14,11 @@ import (
 	"github.com/supnode/supnode/supnodetest"
 )
 
-func TestAlarmClosesLotAfterRestart(t *testing.T) {
+func TestAlarmClosesLotAfterRestart(t *testing.T) { synctest.Test(t, closeLotAfterRestart) }
+
+func closeLotAfterRestart(t *testing.T) {
 	var announced Result
-	a, until := actortest.Start(t, lotBehavior(func(_ string, r Result) { announced = r })), time.Now().Add(time.Hour)
+	a, until := actortest.Start(t, newLots(func(_ string, r Result) { announced = r })), time.Now().Add(time.Hour)
 	actortest.Call(a, Open, until)
 	actortest.Call(a, Place, Bid{"alice", 10})
 	if a = a.Restart(); !a.Alarms()["close"].Equal(until) {
@@ -25,6 +28,7 @@ func TestAlarmClosesLotAfterRestart(t *testing.T) {
 		t.Errorf("the checkpoint is %+v", saved)
 	}
 	a.FireAlarm("close")
+	synctest.Wait()
 	if want := (Result{Bid{"alice", 10}, true}); announced != want || len(a.Alarms()) > 0 {
 		t.Errorf("announced %v, want %v; alarms left: %v", announced, want, a.Alarms())
 	}
@@ -36,10 +40,10 @@ func TestAlarmClosesLotAfterClusterRestart(t *testing.T) {
 	}
 	supnodetest.VirtualTime(t, func(t *testing.T) {
 		var announced atomic.Value
-		c := supnodetest.Start(t, 3, supnodetest.Behaviors(lotBehavior(func(_ string, r Result) { announced.Store(r) })))
+		c := supnodetest.Start(t, 3, supnodetest.Behaviors(newLots(func(_ string, r Result) { announced.Store(r) })))
 		ctx, cancel := context.WithTimeout(t.Context(), supnodetest.Patience)
 		defer cancel()
-		h, err := supervisor.Ensure(ctx, c.Client(), lots)
+		h, err := lots.Ensure(ctx, c.Client())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -5,12 +5,12 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
-	"github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/actor/entity"
 )
 
 // Payment moves cents to another account, which is opened if it does not exist.
 type Payment struct {
-	To    supervisor.ChildID
+	To    string
 	Cents int
 }
 
@@ -21,46 +21,38 @@ var (
 	Balance = actor.DefineCall[struct{}, int]("account.balance")
 	credit  = actor.DefineCast[int]("account.credit")
 
-	// ErrRejected means that the amount or the payee is invalid, or that the funds are insufficient.
+	// ErrRejected means that the amount is invalid, or that the funds are insufficient.
 	ErrRejected = actor.RegisterError("bank.rejected", errors.New("the payment is rejected"))
 )
-
-var accounts = supervisor.Options{
-	Name: "accounts", Strategy: supervisor.SimpleOneForOne, Selector: supervisor.RoundRobin,
-	ChildTemplate: &supervisor.ChildSpec{Behavior: "account"},
-}
 
 type account struct {
 	Cents int
 }
 
-func accountBehavior(idle time.Duration) actor.Behavior {
-	b := actor.New("account", func(c *actor.Context, _ struct{}) (*account, error) {
-		a := &account{}
-		c.Restored(a)
-		c.PassivateAfter(idle)
-		return a, nil
-	})
-	actor.OnCall(b, Balance, func(_ *actor.Context, a *account, _ struct{}) (int, error) { return a.Cents, nil })
-	actor.OnCall(b, Deposit, func(c *actor.Context, a *account, cents int) (int, error) {
+var accounts = newAccounts(5 * time.Second)
+
+func newAccounts(idle time.Duration) *entity.Kind[account] {
+	k := entity.New[account]("account")
+	k.Supervisor, k.IdleTimeout = "accounts", idle
+	k.OnCall(Balance, func(tx *entity.Tx[account], _ struct{}) (int, error) { return tx.State.Cents, nil })
+	k.OnCall(Deposit, func(tx *entity.Tx[account], cents int) (int, error) {
 		if cents <= 0 {
-			return a.Cents, ErrRejected
+			return 0, ErrRejected
 		}
-		a.Cents += cents
-		return a.Cents, c.Checkpoint(a)
+		tx.State.Cents += cents
+		return tx.State.Cents, nil
 	})
-	actor.OnCall(b, Pay, func(c *actor.Context, a *account, p Payment) (int, error) {
-		if p.Cents <= 0 || p.Cents > a.Cents || !p.To.Valid() || p.To.IsGenerated() {
-			return a.Cents, ErrRejected
+	k.OnCall(Pay, func(tx *entity.Tx[account], p Payment) (int, error) {
+		if p.Cents <= 0 || p.Cents > tx.State.Cents {
+			return 0, ErrRejected
 		}
-		a.Cents -= p.Cents
-		payee := c.Ref(string(accounts.Name), string(p.To)).OrStart()
-		return a.Cents, c.CheckpointWith(a, actor.Send(payee, credit.With(p.Cents)))
+		tx.State.Cents -= p.Cents
+		tx.Send(k.Ref(tx, p.To), credit.With(p.Cents))
+		return tx.State.Cents, nil
 	})
-	actor.OnCast(b, credit, func(c *actor.Context, a *account, cents int) error {
-		c.Accept()
-		a.Cents += cents
-		return c.Checkpoint(a)
+	k.OnCast(credit, func(tx *entity.Tx[account], cents int) error {
+		tx.State.Cents += cents
+		return nil
 	})
-	return b
+	return k
 }

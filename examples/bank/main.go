@@ -1,4 +1,4 @@
-// Command bank transfers money between keyed accounts with durable messages. A debit and its credit
+// Command bank transfers money between entities with durable messages. A debit and its credit
 // commit together, so no failure of a node or of the caller creates or destroys money.
 //
 //	go run ./examples/bank dev    start three nodes; then, in another terminal:
@@ -22,11 +22,11 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-var customers = []supervisor.ChildID{"alice", "bob", "carol", "dave", "erin", "frank"}
+var customers = []string{"alice", "bob", "carol", "dave", "erin", "frank"}
 
 func main() {
 	if len(os.Args) != 2 || os.Args[1] != "demo" {
-		supnode.Main(accountBehavior(5 * time.Second))
+		supnode.Main(accounts)
 	}
 	if err := demo(); err != nil {
 		log.Fatal(err)
@@ -64,11 +64,11 @@ func demo() error {
 
 // open starts the bank and deposits 1,000 cents for each customer.
 func open(ctx context.Context, c *client.Client) error {
-	if _, err := supervisor.Ensure(ctx, c, accounts); err != nil {
+	if _, err := accounts.Ensure(ctx, c); err != nil {
 		return err
 	}
 	for _, id := range customers {
-		if _, err := Deposit.Call(ctx, c.Ref(accounts.Name, id).OrStart(), 1000); err != nil {
+		if _, err := Deposit.Call(ctx, accounts.Ref(c, id), 1000); err != nil {
 			return err
 		}
 	}
@@ -78,14 +78,14 @@ func open(ctx context.Context, c *client.Client) error {
 // payAtRandom makes one payment. After an error it happens either completely or not at all.
 func payAtRandom(ctx context.Context, c *client.Client) error {
 	from, to := customers[rand.N(len(customers))], customers[rand.N(len(customers))]
-	_, err := Pay.Call(ctx, c.Ref(accounts.Name, from), Payment{to, 1 + rand.N(100)})
+	_, err := Pay.Call(ctx, accounts.Ref(c, from), Payment{to, 1 + rand.N(100)})
 	return err
 }
 
 // total waits for the credits in transit, and then adds up the balances.
 func total(ctx context.Context, c *client.Client) (cents int, err error) {
 	for {
-		inTransit, err := c.Alarms(ctx, supervisor.Key{Supervisor: accounts.Name}, false)
+		inTransit, err := c.Alarms(ctx, supervisor.Key{Supervisor: accounts.Supervisor}, false)
 		if err != nil {
 			return 0, err
 		}
@@ -95,7 +95,7 @@ func total(ctx context.Context, c *client.Client) (cents int, err error) {
 		time.Sleep(20 * time.Millisecond)
 	}
 	for _, id := range customers {
-		balance, err := Balance.Call(ctx, c.Ref(accounts.Name, id), struct{}{})
+		balance, err := Balance.Call(ctx, accounts.Ref(c, id), struct{}{})
 		if err != nil {
 			return 0, err
 		}

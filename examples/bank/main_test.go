@@ -14,7 +14,7 @@ import (
 )
 
 func TestPaymentSendsCredit(t *testing.T) {
-	a := actortest.Resume(t, accountBehavior(time.Hour), account{Cents: 100})
+	a := actortest.Resume(t, accounts, account{Cents: 100})
 	if left, err := actortest.Call(a, Pay, Payment{"bob", 30}); left != 70 || err != nil {
 		t.Fatalf("%d cents are left: %v", left, err)
 	}
@@ -24,7 +24,7 @@ func TestPaymentSendsCredit(t *testing.T) {
 }
 
 func TestCreditIsSaved(t *testing.T) {
-	a := actortest.Resume(t, accountBehavior(time.Hour), account{Cents: 100})
+	a := actortest.Resume(t, accounts, account{Cents: 100})
 	var saved account
 	if err := actortest.Deliver(a, credit, 30); err != nil || !a.Kept(&saved) || saved.Cents != 130 {
 		t.Errorf("saved %+v: %v", saved, err)
@@ -40,7 +40,7 @@ func TestTotalSurvivesNodeKills(t *testing.T) {
 		t.Skip("kills nodes")
 	}
 	supnodetest.VirtualTime(t, func(t *testing.T) {
-		c := supnodetest.Start(t, 3, supnodetest.Behaviors(accountBehavior(20*time.Millisecond)))
+		c := supnodetest.Start(t, 3, supnodetest.Behaviors(newAccounts(20*time.Millisecond)))
 		cl := c.Client()
 		ctx, cancel := context.WithTimeout(t.Context(), 3*supnodetest.Patience)
 		defer cancel()

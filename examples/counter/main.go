@@ -7,33 +7,28 @@ import (
 	"log"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/actor/entity"
 	"github.com/supnode/supnode/node"
-	"github.com/supnode/supnode/supervisor"
 )
 
 var Add = actor.DefineCall[int, int]("add")
 
 func main() {
-	counter := actor.New("counter", func(c *actor.Context, _ struct{}) (*int, error) {
-		count := new(int)
-		c.Restored(count) // from the last checkpoint, if there is one
-		return count, nil
-	})
-	actor.OnCall(counter, Add, func(c *actor.Context, count *int, by int) (int, error) {
-		*count += by
-		return *count, c.Checkpoint(count)
+	counters := entity.New[int]("counters")
+	counters.OnCall(Add, func(tx *entity.Tx[int], by int) (int, error) {
+		tx.State += by // saved before the caller gets the reply
+		return tx.State, nil
 	})
 	ctx := context.Background()
-	n, err := node.StartLocal(ctx, "data", counter)
+	n, err := node.StartLocal(ctx, "data", counters)
 	if err != nil {
 		log.Fatal(err)
 	}
-	children := []supervisor.ChildSpec{{ID: "runs", Behavior: "counter"}}
-	app, err := supervisor.Ensure(ctx, n, supervisor.Options{Name: "app", Children: children})
+	app, err := counters.Ensure(ctx, n)
 	if err != nil {
 		log.Fatal(err)
 	}
-	runs, err := Add.Call(ctx, n.Ref("app", "runs"), 1)
+	runs, err := Add.Call(ctx, counters.Ref(n, "runs"), 1)
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -51,3 +51,12 @@ func TestSearchAndLongNamesOnAPhone(t *testing.T) {
 	b.do(chromedp.MouseClickXY(5, 5))
 	b.until("a tap beside the search to close it", `!document.querySelector("dialog[open]")`)
 }
+
+func TestKeysAreShownAndFoundByTheirText(t *testing.T) {
+	t.Parallel()
+	c := startNodes(t, 1)
+	c.ask("POST", "/v1/supervisors", `{"name": "users", "children": [{"id": "x--PGI-w6RAZXhhbXBsZS5jb20", "behavior": "idle"}]}`)
+	b := open(t, c.page("n1"))
+	b.visit("children?q=example.com")
+	b.sees(".rows", `"<b>ä@example.com"`)
+}

@@ -67,6 +67,7 @@ var otherExamples = map[string]map[string]string{
 		"supnode init":             "TestReadmeClusterMatchesTutorial",
 		"image: postgres:17":       "TestReadmeClusterMatchesTutorial",
 		"func main()":              "TestReadmeActors",
+		"name: counters":           "TestReadmeActors",
 		"name: stats":              "TestReadmeActors",
 	},
 	"backups.md": {

@@ -83,14 +83,14 @@ func TestReadmeChaosRun(t *testing.T) {
 	}
 }
 
-// The README's Go program runs its supervision tree.
+// The README's Go program runs its keys and its supervision tree.
 func TestReadmeActors(t *testing.T) {
 	t.Parallel()
 	_, section, _ := strings.Cut(read(t, "../../README.md"), "## Supervise Go actors")
 	program := first(section, "go")
 	bin, dir := build(t), t.TempDir()
 	for name, text := range map[string]string{
-		"main.go":    "package main\nimport (\"github.com/supnode/supnode\"; \"github.com/supnode/supnode/actor\")\n" + program,
+		"main.go":    program,
 		"stats.yaml": first(section, "yaml"),
 		"n1.yaml":    "node: {name: n1, data_dir: data}\ncluster: {lease_ttl: 10s, servers: [{name: n1, addr: 127.0.0.1:7101}]}\n",
 	} {
@@ -104,6 +104,9 @@ func TestReadmeActors(t *testing.T) {
 	out, err := shell(t, bin, dir, `set -eux
 ./stats start --config n1.yaml > n1.log 2>&1 &
 until supnode nodes list 2> /dev/null | grep -qw up; do sleep 0.1; done
+`+first(section, "sh")+`
+test "$(supnode children call counters --key ann@example.com add 3)" = 5
+supnode ps counters | grep -F 'counters/"ann@example.com"'
 supnode apply stats.yaml
 test "$(supnode children call stats/shards/shard.4 add 2)" = 2
 supnode restart stats/shards/shard.4

@@ -34,6 +34,12 @@ type OneChild struct {
 // Key returns the key of the child.
 func (c OneChild) Key() sup.Key { return sup.Key{Supervisor: c.Supervisor, Child: c.Child} }
 
+// OneKey names a key of a supervisor by its text.
+type OneKey struct {
+	Supervisor sup.Name `path:"sup"`
+	Text       string   `query:"key" required:"true" doc:"A child ID, or any text of up to 93 bytes." example:"ann@example.com"`
+}
+
 // Choosing holds the filter and pagination parameters of a child list.
 type Choosing struct {
 	Node   sup.NodeName `query:"node" doc:"Only children on this node."`

@@ -40,6 +40,7 @@ func (c *command) alarms() *cobra.Command {
 		},
 	}
 	session.AcceptChildPath(cancel)
+	acceptKey(cancel)
 	c.AddClientFlags(list, cancel)
 	return session.Group("alarms", "Manage the alarms and durable messages of actors", list, cancel)
 }
@@ -52,7 +53,7 @@ func (c *command) printAlarms(all []supervisor.AlarmInfo) error {
 			next = describe.WholeSeconds(&a.NextAttempt)
 		}
 		rows = append(rows, []string{
-			fmt.Sprintf("%s/%s", a.Supervisor, a.Child), a.Name, a.Type,
+			fmt.Sprintf("%s/%s", a.Supervisor, describe.ChildName(a.Child)), a.Name, a.Type,
 			a.To, next, fmt.Sprint(a.Attempts), a.LastError,
 		})
 	}

@@ -64,6 +64,7 @@ func (c *command) checkpoints() *cobra.Command {
 		},
 	}
 	session.AcceptChildPath(get, put, remove)
+	acceptKey(get, put, remove)
 	c.AddClientFlags(get, put, remove)
 	return session.Group("checkpoint", "Manage the state that children save across restarts", get, put, remove)
 }

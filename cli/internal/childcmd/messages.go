@@ -5,13 +5,16 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/internal/api/httpclient"
+	"github.com/supnode/supnode/supervisor"
 )
 
 // maxMessage is the size in bytes of the largest message value that a node accepts.
@@ -43,7 +46,7 @@ func (c *command) call(to addressee) *cobra.Command {
 			if timeout != "" {
 				body["timeout"] = timeout
 			}
-			request, err := c.message(to, "call", args, body)
+			request, err := c.message(cmd, to, "call", args, body)
 			if err != nil {
 				return err
 			}
@@ -62,11 +65,12 @@ func (c *command) cast(to addressee) *cobra.Command {
 		Long: "Send a one-way message to an actor and return once it is queued. VALUE is JSON (default\n" +
 			"null; - reads stdin).",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			request, err := c.message(to, "cast", args, map[string]any{})
+			request, err := c.message(cmd, to, "cast", args, map[string]any{})
 			if err != nil {
 				return err
 			}
 			n := len(to.words)
+			args[n-1] = describe.ChildName(supervisor.ChildID(args[n-1]))
 			return c.Show(cmd.Context(), request, c.LinePrinter("%s is queued for %s", args[n], strings.Join(args[:n], "/")))
 		},
 	}
@@ -82,8 +86,12 @@ func (to addressee) takesMessage(cmd *cobra.Command, args []string) error {
 }
 
 // message builds the request that sends a message.
-func (c *command) message(to addressee, kind string, args []string, body map[string]any) (httpclient.Request, error) {
+func (c *command) message(cmd *cobra.Command, to addressee, kind string, args []string, body map[string]any) (httpclient.Request, error) {
 	request := httpclient.Request{Method: http.MethodPost, Path: append(to.path(args), kind), Light: true}
+	if cmd.Flags().Changed(keyFlag) { // this route creates a missing key
+		request.Path = []string{"v1", "supervisors", args[0], kind}
+		request.Query = url.Values{"key": {cmd.Flag(keyFlag).Value.String()}}
+	}
 	args = args[len(to.words):]
 	body["type"] = args[0]
 	if len(args) > 1 {

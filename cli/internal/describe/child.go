@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/supnode/supnode/internal/actors/keytext"
 	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -28,6 +29,7 @@ func Child(ch supervisor.ChildInfo) [][2]string {
 	}
 	return [][2]string{
 		{"child", string(ch.Supervisor) + "/" + string(ch.ID)},
+		{"key", When(ChildName(ch.ID) != string(ch.ID), ChildName(ch.ID))},
 		{"type", string(ch.Type)},
 		{"status", string(ch.Status)},
 		{"reason", cmp.Or(ch.PendingReason, malfunction(ch))},
@@ -183,11 +185,19 @@ func LastExit(ch supervisor.ChildInfo) string {
 	}
 }
 
+// ChildName returns the ID of a child, or the quoted text of a key whose ID encodes it.
+func ChildName(id supervisor.ChildID) string {
+	if text := keytext.Text(id); text != string(id) {
+		return fmt.Sprintf("%q", text)
+	}
+	return string(id)
+}
+
 // ChildTable returns the heading and the rows for the children of one supervisor.
 func ChildTable(all []supervisor.ChildInfo) [][]string {
 	rows := [][]string{{"ID", "STATUS", "NODE", "INCARNATION", "RESTARTS", "RESTART", "LAST EXIT, OR WHY PENDING"}}
 	for _, ch := range all {
-		rows = append(rows, []string{string(ch.ID), string(ch.Status), string(ch.Node),
+		rows = append(rows, []string{ChildName(ch.ID), string(ch.Status), string(ch.Node),
 			token(ch), fmt.Sprint(ch.RestartCount - ch.PlannedRestarts),
 			string(ch.Restart), cmp.Or(waitLine(ch), malfunction(ch), exitLine(ch))})
 	}
@@ -216,7 +226,7 @@ func psRow(ch supervisor.ChildInfo, url string) []string {
 		uptime = max(0, time.Since(*ch.StartedAt)).Round(time.Second).String()
 	}
 	return []string{
-		string(ch.Supervisor) + "/" + string(ch.ID), string(ch.Status), string(ch.Node),
+		string(ch.Supervisor) + "/" + ChildName(ch.ID), string(ch.Status), string(ch.Node),
 		When(ch.PID != 0, fmt.Sprint(ch.PID)), uptime, fmt.Sprint(ch.RestartCount - ch.PlannedRestarts), readiness(ch),
 		cmp.Or(waitLine(ch), malfunction(ch), When(exitIsNotable(ch), "last exit: "+elide(exitLine(ch))),
 			url, When(len(ch.Publish) > 0, "published at "+ch.Publish.String())),

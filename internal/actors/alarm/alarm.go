@@ -23,6 +23,8 @@ type Alarm struct {
 	Attempts int       `json:"attempts,omitempty"` // failed deliveries
 	Error    string    `json:"error,omitempty"`    // of the last one
 	Retry    time.Time `json:"retry,omitzero"`     // replaces At after a failure
+
+	size int // the result of Size, or 0
 }
 
 // Message is an encoded cast.
@@ -85,6 +87,19 @@ func (a *Alarm) Due() time.Time {
 		return a.At
 	}
 	return a.Retry
+}
+
+// Size returns an upper bound on the bytes that a adds to a commit, without the record of its failures, which gives way.
+// It is 0 for nil. Calls must not be concurrent.
+func (a *Alarm) Size() int {
+	if a == nil {
+		return 0
+	}
+	if a.size == 0 {
+		encoded, _ := Encode([]*Alarm{{Name: a.Name, At: a.At, To: a.To, Message: a.Message, Trace: a.Trace}}) // a commit reports the error
+		a.size = len(encoded)
+	}
+	return a.size
 }
 
 // Ready omits the durable messages that wait for an earlier one to the same recipient.

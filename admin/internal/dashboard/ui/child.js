@@ -5,7 +5,7 @@ import { can, send, stale } from "./api.js";
 import { abbreviated, badge, empty, facts, linkButton, muted, nodeLink, notFound, pageHeader, section, supervisorLink, withCode } from "./components.js";
 import { h } from "./dom.js";
 import { eventSection } from "./events.js";
-import { age, clock, count, describeExit, duration, now, number, preciseDuration, prettyJSON, sanitize, since } from "./format.js";
+import { age, childName, clock, count, describeExit, duration, now, number, preciseDuration, prettyJSON, sanitize, since } from "./format.js";
 import { isStale, statusOf } from "./health.js";
 import { LogReader } from "./log-reader.js";
 import { LogPane } from "./log.js";
@@ -34,7 +34,7 @@ export function childView([supervisor, id], signal) {
       if (!c && (runs.length === 0 || isStale())) return [notFound(`Child ${key}`), runs.length > 0 && logSection()];
       if (!c) return [pageHeader(["Former child of ", supervisorLink(supervisor)], `${id} has ended`), logSection(), runList(runs), events()];
       return [
-        pageHeader(["Child of ", supervisorLink(supervisor)], id, scheduleActions(c),
+        pageHeader(["Child of ", supervisorLink(supervisor)], childName(id), scheduleActions(c),
           c.replica_of && c.behavior === "exec" && can("read-logs") && linkButton("Logs of all replicas", link.logs(supervisor, c.replica_of)), childActions(c)),
         statusLine(c),
         c.last_exit && lastExit(c.last_exit, exitNodeOf(c)),

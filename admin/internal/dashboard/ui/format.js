@@ -61,6 +61,22 @@ export const sanitize = (text) => text.replace(ansiEscapes, "")
   .split("\n").map((line) => line.split("\r").findLast(Boolean) ?? "").join("\n")
   .replace(controls, (c) => (c < "\xa0" ? "\\x" : "\\u") + c.charCodeAt(0).toString(16).padStart(c < "\xa0" ? 2 : 4, "0"));
 
+/** Returns the ID of a child, or the quoted text of a key whose ID encodes it, as package keytext does. */
+export function childName(id) {
+  if (!id.startsWith("x--")) return id;
+  try {
+    const encoded = id.slice(3).replaceAll("-", "+").replaceAll("_", "/"), binary = atob(encoded);
+    const text = new TextDecoder("utf-8", { fatal: true }).decode(Uint8Array.from(binary, (c) => c.charCodeAt(0)));
+    const isOwnID = /^[\w-][\w.-]*$/.test(text) && !/^(x--|child_(0|[1-9]\d*)$)/.test(text);
+    return isOwnID || btoa(binary).replaceAll("=", "") !== encoded ? id : sanitize(JSON.stringify(text));
+  } catch {
+    return id;
+  }
+}
+
+/** Returns the path of a child for display. */
+export const childLabel = (child) => `${child.supervisor}/${childName(child.id)}`;
+
 export const exitVerbs = { normal: "exited", shutdown: "stopped", killed: "killed", error: "crashed", node_down: "lost with its node" };
 
 /** Returns the cause in a last_exit or a child_stopped event, on one line. */

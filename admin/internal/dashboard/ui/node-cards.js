@@ -3,7 +3,7 @@
 import { icon } from "./components.js";
 import { h } from "./dom.js";
 import { Dots } from "./dots.js";
-import { bytes, childCount, since } from "./format.js";
+import { bytes, childCount, childName, since } from "./format.js";
 import { awaitsOwnNode, drainOf, isStale, problemOf, statusOf } from "./health.js";
 import { link, onlyProblems } from "./routes.js";
 import { displayNodeOf, keyOf, store, workers } from "./store.js";
@@ -91,6 +91,6 @@ const chips = (children) => [...Map.groupBy(children, (c) => c.supervisor)].map(
 
 function chip(c) {
   const { label, level } = statusOf(c);
-  return h("a", { class: `chip ${level}`, href: link.child(c.supervisor, c.id), "data-key": keyOf(c), "aria-label": `${c.id}: ${label}`, title: label },
-    icon(level), c.id);
+  return h("a", { class: `chip ${level}`, href: link.child(c.supervisor, c.id), "data-key": keyOf(c), "aria-label": `${childName(c.id)}: ${label}`, title: label },
+    icon(level), childName(c.id));
 }

@@ -2,10 +2,10 @@
 
 import { button, empty, icon, muted, nothing } from "./components.js";
 import { h, render } from "./dom.js";
-import { number } from "./format.js";
+import { childLabel, number } from "./format.js";
 import { nodeStatusOf, statusOf, supervisorStatusOf } from "./health.js";
 import { link } from "./routes.js";
-import { keyOf, store, workers } from "./store.js";
+import { store, workers } from "./store.js";
 
 const dialog = document.getElementById("find");
 const maxResults = 12;
@@ -15,7 +15,7 @@ function* candidates() {
   const entry = (name, kind, { label, level }, href) => ({ name, detail: `${kind}, ${label}`, level, href });
   for (const n of store.nodes.values()) yield entry(n.name, "node", nodeStatusOf(n), link.node(n.name));
   for (const s of store.supervisors.values()) yield entry(s.name, "supervisor", supervisorStatusOf(s), link.supervisor(s.name));
-  for (const c of workers()) yield entry(keyOf(c), c.node ?? "child", statusOf(c), link.child(c.supervisor, c.id));
+  for (const c of workers()) yield entry(childLabel(c), c.node ?? "child", statusOf(c), link.child(c.supervisor, c.id));
   for (const [name, href] of Object.entries(pages)) yield { name, detail: "page", level: "idle", href };
 }
 

@@ -2,7 +2,7 @@
 
 import { badge, intensityMeter, muted, nodeLink, nothing, searchField, select, shortenable, strategyIcon } from "./components.js";
 import { h } from "./dom.js";
-import { age, describeExit, duration, number } from "./format.js";
+import { age, childLabel, childName, describeExit, duration, number } from "./format.js";
 import { isStale, problemOf, statusOf, supervisorStatusOf } from "./health.js";
 import { link, param, setParam } from "./routes.js";
 import { childrenOf, displayNodeOf, isTopLevel, keyOf, notify, store } from "./store.js";
@@ -57,12 +57,13 @@ export class ChildTable {
   /** Returns the rows, each {supervisor, depth} or {child, depth, label}. */
   collect() {
     const [text, status, node] = [param("q").trim().toLowerCase(), param("status"), this.scope.node ?? param("node")];
-    const matches = (c) => (!text || keyOf(c).toLowerCase().includes(text)) && (!node || displayNodeOf(c) === node)
+    const matches = (c) => (!text || [keyOf(c), childName(c.id)].some((name) => name.toLowerCase().includes(text)))
+      && (!node || displayNodeOf(c) === node)
       && (!status || (status === "problems" ? problemOf(c) : c.status === status));
     const below = (name, depth) => childrenOf(name).flatMap((c) => {
       const nested = c.type === "supervisor" && store.supervisors.get(keyOf(c));
       if (nested && nested.status !== "stopped") return tree(nested, depth);
-      return matches(c) ? [{ child: c, depth, label: c.id }] : [];
+      return matches(c) ? [{ child: c, depth, label: childName(c.id) }] : [];
     });
     const tree = (s, depth) => {
       const rows = below(s.name, depth + 1);
@@ -74,7 +75,7 @@ export class ChildTable {
     const rows = this.scope.root ? below(this.scope.root, 0) : [...store.supervisors.values()].filter(isTopLevel)
       .sort((a, b) => (a.status === "stopped") - (b.status === "stopped")).flatMap((s) => tree(s, 0));
     if (!param("sort")) return rows;
-    return sorted(rows.flatMap((row) => row.child ?? []), columns).map((child) => ({ child, depth: 0, label: keyOf(child) }));
+    return sorted(rows.flatMap((row) => row.child ?? []), columns).map((child) => ({ child, depth: 0, label: childLabel(child) }));
   }
 
   row({ supervisor, child, depth, label }, index) {

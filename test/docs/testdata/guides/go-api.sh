@@ -85,7 +85,7 @@ func replyLater(fetcher *actor.Typed[*struct{}], Fetch actor.CallMessage[string,
 	$(example 'actor.Later')
 }
 
-func testOne(t *testing.T, counter actor.Behavior) {
+func testOne(t *testing.T, counters actor.Behavior) {
 	$(example 'actortest.Start')
 }
 END
