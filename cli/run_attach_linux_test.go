@@ -97,6 +97,14 @@ func TestJobStreams(t *testing.T) {
 
 	_, errs := r.expect(2, strings.NewReader("x"), "run job --wait --restart transient", "/bin/cat")
 	r.contains(errs, "takes no input")
+	for flag, script := range map[string]string{ // cat ends only if stdin does
+		"--restart transient": "cat; echo oops >&2; echo data",
+		"--stdin-open":        "timeout 0.2 cat || echo data; echo oops >&2",
+	} {
+		if out, errs := r.expect(0, nil, "run job --wait "+flag, "/bin/sh", "-c", script); out != "data\n" || !strings.Contains(errs, "oops\n") {
+			t.Errorf("with %s: got %q and %q, want data on stdout and oops on stderr", flag, out, errs)
+		}
+	}
 	old := r.through(func(w http.ResponseWriter, q *http.Request) bool {
 		if q.URL.Path == "/v1/cluster" {
 			io.WriteString(w, `{"version": 4}`)

@@ -400,6 +400,12 @@ func (c ChildSpec) Held() (place string, v any) {
 		return "", nil
 	}
 	a := c.command().parse()
+	if a.Log == LogSplit { // a new value of an old field
+		return "args[0]", struct {
+			Args ExecArgs
+			Log  bool `json:"log" since:"13"`
+		}{a, true}
+	}
 	if a.hasNamedVolumes() { // a new value of an old field
 		return "args[0]", struct {
 			Args    ExecArgs

@@ -75,7 +75,7 @@ type ExecArgs struct {
 	ArgSecrets map[string]string `json:"arg_secrets,omitempty" doc:"Secrets for the command line, as NAME: SECRET. The node replaces ${SECRET:NAME} in args and in the arguments of probes by the value, which the host's process list then shows." since:"9"`
 
 	MountsOnly bool      `json:"mounts_only,omitempty" doc:"Use files and bundle only as the sources of a container's volumes: no variable is set or expanded elsewhere, and no path is relative to the bundle." since:"12"`
-	Log        LogPolicy `json:"log,omitempty" enum:"none,unattached" doc:"With none, the command's output is not stored. With unattached, which supnode run --from sets, it is stored only while no client receives it. Default: all output is stored." since:"12"`
+	Log        LogPolicy `json:"log,omitempty" enum:"none,unattached,split" doc:"With none, the command's output is not stored. With unattached, which supnode run --from sets, it is stored only while no client receives it. With split, which supnode run --wait sets if it cannot attach, the log keeps stdout and stderr apart. Default: all output is stored." since:"12"`
 	AccountOf  Name      `json:"account_of,omitempty" doc:"Set by supnode run --from: the app under whose account the command runs. Default: its own." since:"12"`
 }
 
@@ -86,6 +86,7 @@ type LogPolicy string
 const (
 	LogNone       LogPolicy = "none"
 	LogUnattached LogPolicy = "unattached"
+	LogSplit      LogPolicy = "split"
 )
 
 // Attach says whether a command waits for a client that supplies its input and reads its output.
@@ -174,8 +175,8 @@ func (v *validator) execValues(o *object, a *ExecArgs) {
 		(err != nil || a.Attach != AttachRequired) {
 		o.wrong("terminal", "terminal must be a size such as 80x24, and needs attach: required")
 	}
-	if a.Log != "" && a.Log != LogNone && a.Log != LogUnattached {
-		o.wrong("log", "unknown value %q; use none or unattached", string(a.Log))
+	if a.Log != "" && a.Log != LogNone && a.Log != LogUnattached && a.Log != LogSplit {
+		o.wrong("log", "unknown value %q; use none, unattached or split", string(a.Log))
 	}
 	if a.AccountOf != "" && !a.AccountOf.Valid() {
 		o.wrong("account_of", "account_of must be the name of a top-level supervisor")

@@ -53,5 +53,5 @@
 //     all of it does behind a proxy that passes no upgrades. The log keeps the two outputs apart. If it
 //     has not, as on a node of release 0.13, the status is 1 if they go to different files or pipes.
 //   - With --tty but no -i, and with --stdin-open or "--restart transient", input is refused and all
-//     output comes from the log, as stdout.
+//     output comes from the log. A terminal merges it into stdout.
 package runcmd

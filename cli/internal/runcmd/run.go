@@ -95,6 +95,7 @@ func (c *command) run() *cobra.Command {
 			if from != "" {
 				return c.runFrom(cmd.Context(), f, streams, from, args)
 			}
+			streams.splitLog(f)
 			body, err := f.manifest(args[0], args[1:], waits)
 			if err == nil {
 				body, err = upload.Spec(cmd.Context(), c.Session, body, ".")

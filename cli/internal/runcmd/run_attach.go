@@ -21,7 +21,7 @@ import (
 type jobStreams struct {
 	input    *jobInput
 	attach   bool // otherwise the job gets no input, and its output comes from its log
-	wantsLog bool // the user chose a flag with which the output comes from the log
+	wantsLog bool // the user chose a flag with which the output comes from the log, as one stream
 	terminal bool // the job has a terminal, which is connected to ours instead of input
 	version  int  // of the cluster
 	unlogged bool // the output that reaches this command is not in the log
@@ -57,6 +57,13 @@ func (c *command) planStreams(ctx context.Context, f *childFlags) (jobStreams, e
 		return s, session.Usagef("%s, or add < /dev/null if the input is not meant for the job", obstacle)
 	}
 	return s, nil
+}
+
+// splitLog has the log keep the outputs of a job apart if this command will not attach to them. A terminal has only one.
+func (s *jobStreams) splitLog(f *childFlags) {
+	if s.wantsLog && f.exec["tty"] != true && f.exec["log"] == nil && feature.SplitLogs.In(s.version) {
+		f.exec["log"], s.wantsLog = supervisor.LogSplit, false
+	}
 }
 
 // planTerminal gives the job of f a terminal like ours.

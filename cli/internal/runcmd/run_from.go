@@ -72,6 +72,7 @@ func (c *command) runFrom(ctx context.Context, f *childFlags, streams jobStreams
 		f.inheritSurroundings(top, source)
 	}
 	streams.input.keepOpen = true
+	streams.splitLog(f)
 	if f.exec["attach"] != nil && f.exec["log"] == nil && feature.CommandDefaults.In(streams.version) { // the output may be a dump
 		f.exec["log"], streams.unlogged = supervisor.LogUnattached, true
 	}

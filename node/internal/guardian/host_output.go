@@ -36,10 +36,11 @@ type output struct {
 	policy  sup.LogPolicy
 	relayed atomic.Bool // a client receives the output
 
-	// Only a command with attach has these. stderr is then a second pipe that passes its data to record.
+	// Only a command with attach or with log: split has these. stderr is then a second pipe that passes its data to record.
 	stderr *output
-	client *attachment
-	mu     sync.Mutex // guards log and tail, to which the goroutines of both pipes write
+	client *attachment // with attach
+	stdin  *os.File    // without attach; the guardian takes stderr only together with stdin
+	mu     sync.Mutex  // guards log and tail, to which the goroutines of both pipes write
 }
 
 // outputLog receives a command's output. Write never fails and blocks for a bounded time. It is not
@@ -80,6 +81,26 @@ func (o *output) closeWriteEnd() {
 	if o.client != nil {
 		o.client.stdin.Close()
 	}
+	if o.stdin != nil {
+		o.stdin.Close()
+	}
+}
+
+// split gives a command without a client a pipe for stderr, and a stdin that has ended or never does.
+func (o *output) split(stdinOpen bool) (err error) {
+	if o.stderr, err = newOutput(stderrOf{o}, o.tail.mask); err != nil {
+		return err
+	}
+	read, write, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	defer write.Close()
+	if o.stdin = read; stdinOpen { // the command is its own writer
+		defer read.Close()
+		o.stdin, err = os.OpenFile(fmt.Sprint("/proc/self/fd/", read.Fd()), os.O_RDWR, 0)
+	}
+	return err
 }
 
 // discard undoes newOutput for a command that never started.

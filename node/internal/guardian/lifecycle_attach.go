@@ -20,6 +20,10 @@ const inputCutOff = "its client was lost before the end of its input"
 // are stdin and stderr. It also sets the corresponding flags of the spawn request.
 func (r *Runner) streamsOf(t *task) []int {
 	a := t.output.client
+	if stdin := t.output.stdin; stdin != nil {
+		t.start.request.Streams = true
+		return []int{int(stdin.Fd()), t.output.stderr.write}
+	}
 	if a == nil {
 		return nil
 	}

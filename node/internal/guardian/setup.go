@@ -74,10 +74,13 @@ func (r *Runner) openOutput(p *preparedTask) (err error) {
 		return err
 	}
 	p.output.policy = p.program.Log
-	if p.program.Attach == "" {
-		return nil
+	switch {
+	case p.program.Attach != "":
+		return r.prepareAttachment(p.output, p.program)
+	case p.program.Log == sup.LogSplit && !p.program.TTY:
+		return p.output.split(p.program.StdinOpen)
 	}
-	return r.prepareAttachment(p.output, p.program)
+	return nil
 }
 
 // prepareStart builds the spawn requests for a command and its liveness probe, and sets up readiness.
