@@ -27,7 +27,6 @@ const (
 	terminate then = "terminate" // it is removed (S32)
 	restart   then = "restart"   // a manual restart (S33)
 	move      then = "move"      // its node leaves (P3)
-	change    then = "change"    // a manifest removes or changes it
 	group     then = "group"     // it waits for its turn in a group restart (S8, S9)
 	shutdown  then = "shutdown"  // its supervisor stops (S13)
 	keep      then = "keep"      // a manual stop (S47)
@@ -63,33 +62,15 @@ type Child struct {
 	chance  bool   // notBefore is an upper bound
 
 	then      then
-	step      *step
 	turn      *turn
-	probation bool         // a failed rollout left it on the target version (S54)
 	toward    sup.NodeName // the target of a rebalance
-	part      part
-	was       *place // of one with a part
-	parked    parking
-	reverted  sup.ExitReason // of a failed replacement, after which it stayed down; it is shown until the next exit
-	owed      bool           // Stopping and exited, but the stop is not acknowledged yet
-	farewell  string         // the reason that its supervisor is to be stopped with
+	owed      bool         // Stopping and exited, but the stop is not acknowledged yet
+	farewell  string       // the reason that its supervisor is to be stopped with
 	halt, due bool
-	grouped   bool     // a group restart stops it if the apply does not
 	byHand    bool     // stopped manually; it stays down until it is restarted (S47)
 	runs      []string // requests that wait for it to run
 	waiters   []string // requests that wait for it to be gone
 }
-
-// part is the effect of an apply on a child.
-type part string
-
-const (
-	gone     part = "gone"     // it is stopped and removed
-	replaced part = "replaced" // it is stopped, and then started with another spec
-	begins   part = "begins"   // it is starting; the change waits for its init
-)
-
-func (ch *Child) leaves() bool { return ch.part == gone || ch.part == replaced }
 
 // Key names the child.
 func (ch *Child) Key() sup.Key { return sup.Key{Supervisor: ch.sup.Name, Child: ch.Spec.ID} }
@@ -132,8 +113,8 @@ func (ch *Child) Status() sup.Status {
 			return sup.StatusPending
 		}
 	case Down:
-		if !ch.due && ch.part != replaced {
-			if ch.byHand || ch.parked == parkedRunning {
+		if !ch.due {
+			if ch.byHand {
 				return sup.StatusStopped
 			}
 			return sup.StatusExited
@@ -187,7 +168,7 @@ func (ch *Child) tried() sup.NodeName {
 // hasAnother (S18): a child that starts has an eligible node which was not tried.
 func (ch *Child) hasAnother() bool {
 	s, tried := ch.sup, string(ch.tried())
-	if ch.State != Placed || s.Op == stopping || ch.leaves() || ch.halt && ch.Started && ch.part != begins || strings.Contains(string(ch.Avoid), string(ch.Node)) {
+	if ch.State != Placed || s.Op == stopping || ch.halt && ch.Started || strings.Contains(string(ch.Avoid), string(ch.Node)) {
 		return false
 	}
 	return slices.ContainsFunc(s.c.Nodes, func(n *Node) bool { return !strings.Contains(tried, string(n.Name)) && s.c.Eligible(ch, n) })
@@ -229,7 +210,6 @@ func (ch *Child) ran() {
 	ch.State, ch.Started, ch.LastNode, ch.since = Running, true, ch.Node, c.Clock
 	ch.Avoid = ""
 	ch.answer("")
-	ch.sup.doneWith(ch, "")
 }
 
 // ended emits child_stopped for an incarnation (S44). The caller decides on the next action.
@@ -240,10 +220,9 @@ func (ch *Child) ended(reason sup.ExitReason) {
 		Type: sup.EventChildStopped, Supervisor: k.Supervisor, Child: k.Child, Node: ch.Node, Incarnation: ch.token(), Reason: string(reason),
 	})
 	if b := cmp.Or(ch.Spec.Backoff, &sup.DefaultBackoff); ch.since != 0 && ch.sup.c.Clock-ch.since >= int64(b.ResetAfter) {
-		ch.crashes, ch.probation = 0, false // a long run resets the backoff (S20)
+		ch.crashes = 0 // a long run resets the backoff (S20)
 	}
 	ch.State, ch.Node, ch.Inc, ch.then, ch.Exit, ch.since, ch.toward, ch.lost = Down, "", 0, "", reason, 0, "", false
-	ch.reverted, ch.grouped = "", false
 }
 
 // token is zero for a child that is a supervisor: it has no incarnation.

@@ -6,8 +6,7 @@
 // placement (S30), and validates rebalance plans instead of computing them.
 //
 // Supervisors act on two marks: halt (stop first, in reverse order) and due (start, in order).
-// Starts, restarts and stops only set marks, and advance executes them. An apply also marks
-// children as removed, replaced or new.
+// Starts, restarts and stops only set marks, and advance executes them. Applies are left to test/promises.
 //
 // Play runs a history in text form, one entry per line. testdata holds regression cases.
 package model

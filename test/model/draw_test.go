@@ -17,7 +17,7 @@ type draw struct {
 	auto       bool // auto_shutdown is drawn too
 	levels     int  // maximum supervisor depth; below 2 there are no sub-supervisors
 	servers    bool // the nodes are the cluster's servers
-	rollouts   bool // applies and moves are frequent
+	moves      bool // moves are frequent
 }
 
 var (
@@ -174,8 +174,7 @@ func (d *draw) order(w *World) string {
 		}
 	}
 	add(4, true, func() string { return "tick" })
-	add(40, d.rollouts && len(m.Sups) > 0 && m.Sups[0].Op == idle, func() string { return "apply " + d.changed(m.Sups[0]) })
-	add(10, d.rollouts && len(running) > 0, func() string { return "move " + run(one(d, "child", running)) })
+	add(10, d.moves && len(running) > 0, func() string { return "move " + run(one(d, "child", running)) })
 	add(40, m.held, func() string { return "released" })
 	add(30, len(placed) > 0, func() string { return "running " + run(one(d, "child", placed)) })
 	add(8, len(placed) > 0, func() string {
@@ -228,8 +227,6 @@ func (d *draw) order(w *World) string {
 		}
 		return "add " + string(s.Name) + " " + printChild(d.member(one(d, "id", childIDs), s.Name.Depth()))
 	})
-	add(8, len(m.Sups) > 0, func() string { return "apply " + d.changed(one(d, "sup", m.Sups)) })
-	add(3, !m.held && slices.ContainsFunc(m.Sups, (*Sup).rolling), func() string { return "cancel " + string(one(d, "sup", m.Sups).Name) })
 	add(4, len(running) > 0, func() string { return strings.TrimSpace("rebalance " + one(d, "at most", []string{"", "1", "2"})) })
 	add(3, len(d.aimed(running)) > 0, func() string { return "move " + run(one(d, "child", d.aimed(running))) })
 	add(6, len(all) > 0, func() string { return "terminate " + one(d, "child", all).Key().String() })
@@ -323,58 +320,6 @@ func (d *draw) start() string {
 	return "start " + printSpec(sp.WithDefaults())
 }
 
-// changed returns a supervisor's manifest with some children removed, changed, moved or added.
-func (d *draw) changed(s *Sup) string {
-	as := d
-	if d.chance("another strategy", 8) { // an apply cannot change this
-		other := *d
-		other.strategies = slices.DeleteFunc(slices.Clone(implemented), func(x sup.Strategy) bool { return x == s.Spec.Strategy })
-		as = &other
-	}
-	sp := as.manifest(s.Name.Depth())
-	sp.Name = s.Name
-	if s.Name.Depth() > 1 { // it is changed with its parent
-		sp.Name = one(d, "sup", supNames)
-		return printSpec(sp.WithDefaults())
-	}
-	if as == d && d.chance("as it is", 80) {
-		sp.Strategy, sp.Children, sp.ChildTemplate = s.Spec.Strategy, nil, s.Spec.ChildTemplate
-		sp.StopOrder = d.stopOrder(sp.Strategy)
-		if s.simple() && (sp.ChildTemplate == nil || d.chance("another template", 50)) {
-			c := d.child("t")
-			sp.ChildTemplate = &c
-		}
-		if d.chance("settings as they are", 70) {
-			sp.Intensity, sp.AutoShutdown, sp.MaxChildren, sp.Selector = s.Spec.Intensity, s.Spec.AutoShutdown, s.Spec.MaxChildren, s.Spec.Selector
-		}
-		ids := slices.Clone(childIDs)
-		for _, ch := range s.Children {
-			if s.simple() || d.chance("gone", 20) {
-				continue
-			}
-			c := ch.Spec
-			if d.chance("differs", 25) {
-				c = d.member(c.ID, 1)
-			} else if d.rollouts && d.chance("new version", 70) {
-				c = nextVersion(c)
-			}
-			sp.Children = append(sp.Children, c)
-			ids = slices.DeleteFunc(ids, func(id sup.ChildID) bool { return id == c.ID })
-		}
-		if !s.simple() && len(ids) > 0 && d.chance("new", 40) {
-			i := rapid.IntRange(0, len(sp.Children)).Draw(d.t, "where")
-			sp.Children = slices.Insert(sp.Children, i, d.member(one(d, "id", ids), 1))
-		}
-		if len(sp.Children) > 1 && d.chance("another order", 20) {
-			slices.Reverse(sp.Children)
-		}
-	}
-	if sp.Strategy == sup.SimpleOneForOne {
-		sp.AutoShutdown = ""
-	}
-	return printSpec(sp.WithDefaults())
-}
-
 // aimed returns the children that a rebalance will move.
 func (d *draw) aimed(children []*Child) (aimed []*Child) {
 	for _, ch := range children {
@@ -445,19 +390,4 @@ func (d *draw) child(id sup.ChildID) sup.ChildSpec {
 		c.Backoff = &sup.Backoff{}
 	}
 	return c.WithDefaults()
-}
-
-// nextVersion changes a worker, or all workers of a subtree, in a way that requires a restart.
-func nextVersion(c sup.ChildSpec) sup.ChildSpec {
-	if c.Supervisor == nil {
-		c.Significant = !c.Significant
-		return c
-	}
-	sub := *c.Supervisor
-	sub.Children = nil
-	for _, child := range c.Supervisor.Children {
-		sub.Children = append(sub.Children, nextVersion(child))
-	}
-	c.Supervisor = &sub
-	return c
 }

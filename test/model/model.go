@@ -29,7 +29,6 @@ type Cluster struct {
 
 	touched   []*Sup // supervisors that are to advance
 	advancing bool
-	pacing    bool
 }
 
 // Node is a member. Session rises with every registration.
@@ -165,11 +164,11 @@ func (c *Cluster) Eligible(ch *Child, n *Node) bool { return c.eligibleAs(ch, ch
 func (c *Cluster) eligibleAs(ch, of *Child, n *Node) bool {
 	others := 0
 	for _, x := range ch.sup.Children {
-		if x != of && (x.held() && x.Node == n.Name || x.reserves(n)) {
+		if x != of && x.held() && x.Node == n.Name {
 			others++
 		}
 	}
-	up := n.Status() == "up" || n.Life == "up" && !n.Leaving && (ch.reserves(n) && ch.turn.inPlace || ch.staysOn(n))
+	up := n.Status() == "up" || n.Life == "up" && !n.Leaving && ch.staysOn(n)
 	return !ch.isSup() && (ch.ends == 0 || c.mayRisk(n)) && up && slices.Contains(n.Behaviors, ch.Spec.Behavior) && (ch.pin() == "" || ch.pin() == n.Name) &&
 		(len(ch.Spec.Require) == 0 || ch.Spec.Require["zone"] == n.Zone) && (ch.Spec.MaxPerNode == 0 || others < ch.Spec.MaxPerNode)
 }
@@ -204,16 +203,10 @@ func (c *Cluster) Unplaced(k sup.Key, code sup.Code) {
 		return
 	}
 	s := ch.sup
-	if ch.Started && ch.in(stepActive) && ch.Spec.ReplicaOf != "" && (ch.was != nil && ch.was.down || ch.Exit == sup.ExitNodeDown) {
-		s.doneWith(ch, "") // S53: a replica without a node does not fail the rollout
-	}
 	switch {
-	case ch.part == begins && ch.was != nil && (!ch.Started && !s.byParent() || !ch.was.down):
-		s.revertChild(ch, code)
 	case ch.Started || s.byParent():
 		ch.Unplaceable = true
 		ch.answerTree(code)
-		s.waitsForNode(ch, code)
 	case s.Op == starting:
 		s.failStart(code)
 	default:

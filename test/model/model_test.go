@@ -32,7 +32,7 @@ func TestModel(t *testing.T) {
 				"terminate ok", "terminate pending", "terminate refused", "restart pending", "restart refused", "halt ok", "halt pending", "halt refused", "running ok", "running stale",
 				"ended ok", "ended stale", "initfailed ok", "initfailed stale", "unfit ok", "down ok", "leave ok", "left ok", "register ok", "again ok",
 				"again pending", "again refused", "restart_intensity_exceeded", "child_migrated", "supervisor_stopped", "node_failure_detected",
-				"apply ok", "apply pending", "apply refused", "rebalance ok", "move ok", "moved ok", "bump ok", "released ok",
+				"rebalance ok", "move ok", "moved ok", "bump ok", "released ok",
 				"a suspect waits",
 			}
 			// With the other strategies, too few children run at once for these.
@@ -82,14 +82,14 @@ func story(t *rapid.T, met map[string]int, levels int, strategies ...sup.Strateg
 	play(t, met, &draw{t: t, strategies: strategies, auto: autoShutdown, levels: levels})
 }
 
-// TestModelRollouts plays stories that consist mostly of applies and moves.
-func TestModelRollouts(t *testing.T) {
+// TestModelMoves plays stories with many moves.
+func TestModelMoves(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	t.Parallel()
 	strategies := []sup.Strategy{sup.OneForOne, sup.OneForOne, sup.OneForOne, sup.RestForOne}
-	want := []string{"cancel ok", "move stale", "nested rollout", "queued replica"}
+	want := []string{"move ok", "move stale"}
 	searchUntilCovered(t, want, func(t *rapid.T, met map[string]int) {
-		play(t, met, &draw{t: t, strategies: strategies, levels: 2, rollouts: true})
+		play(t, met, &draw{t: t, strategies: strategies, levels: 2, moves: true})
 	})
 }
 

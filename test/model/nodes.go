@@ -102,7 +102,7 @@ func (c *Cluster) Leave(name sup.NodeName, paced bool) Answer {
 	for _, s := range c.Sups {
 		for _, ch := range s.Children {
 			// Children that stop with their supervisor or group keep that order.
-			if !paced && ch.Node == name && (ch.State == Placed || ch.State == Running) && !ch.lost && s.Op != stopping && !ch.halt && (!ch.leaves() || s.singly()) {
+			if !paced && ch.Node == name && (ch.State == Placed || ch.State == Running) && !ch.lost && s.Op != stopping && !ch.halt {
 				s.move(ch)
 			}
 		}
@@ -153,8 +153,6 @@ func (c *Cluster) Move(k sup.Key, inc uint64) Answer {
 	s := ch.sup
 	switch {
 	case s.Op == stopping:
-		return stale
-	case s.Op == applying && !s.inOrder() && !s.singly():
 		return stale
 	case s.inOrder() && s.goesDown():
 		return stale

@@ -23,7 +23,7 @@ import (
 //	                                             * = significant, %MAX = max_per_node, ^ZONE = requires the tag,
 //	                                             ~ = with a backoff of 1s, 2s, 4s, 4s, …, reset after 5s;
 //	                                             or ID[:RESTART][*]{STRATEGY,…,CHILD,…}, a supervisor of its own
-//	apply SUP STRATEGY …, as start · cancel SUP · rebalance [N] · bump · released
+//	rebalance [N] · bump · released
 //	add SUP [CHILD] · terminate SUP/ID · restart SUP/ID · halt SUP/ID, which is stop_child · stop SUP [REASON]
 //	running SUP/ID[#INC] · ended SUP/ID[#INC] REASON · moved SUP/ID[#INC] REASON · initfailed SUP/ID[#INC] · unfit SUP/ID[#INC], of a node that cannot start it · move SUP/ID[#INC]   INC is the entry that placed it
 //	                                             BY is the cause of a node crash: SUP/ID#INC, or memory if no child is known
@@ -153,9 +153,6 @@ func printChild(c sup.ChildSpec) string {
 func parseSpec(words []string) (sup.Spec, error) {
 	sp, err := parseManifest(words[1:])
 	sp.Name = sup.Name(words[0])
-	if sp.Intensity == nil { // the model follows OTP
-		sp.Intensity = new(sup.DefaultIntensity)
-	}
 	return sp.WithDefaults(), err
 }
 
@@ -177,7 +174,7 @@ func fields(text string) (words []string) {
 }
 
 func parseManifest(words []string) (sup.Spec, error) {
-	sp := sup.Spec{Strategy: sup.Strategy(words[0])}
+	sp := sup.Spec{Strategy: sup.Strategy(words[0]), Intensity: new(sup.DefaultIntensity)} // the model follows OTP
 	var children []sup.ChildSpec
 	for _, w := range words[1:] {
 		name, value, option := strings.Cut(w, "=")

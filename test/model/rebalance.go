@@ -92,17 +92,9 @@ func (c *Cluster) preferredNode(ch *Child) *Node {
 	return nil
 }
 
-// declaredSelector returns the selector in the supervisor's manifest. During a rollout it is the new manifest's.
-func (s *Sup) declaredSelector() *sup.Selector {
-	if s.singly() && s.change.next != nil {
-		return s.change.next.Selector
-	}
-	return s.Spec.Selector
-}
-
 // selector returns the supervisor's own or inherited selector.
 func (s *Sup) selector() sup.SelectorKind {
-	switch own := s.declaredSelector(); {
+	switch own := s.Spec.Selector; {
 	case own != nil && (s.up == nil || own.Kind != ""):
 		return own.Kind
 	case s.up != nil:

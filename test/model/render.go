@@ -1,7 +1,6 @@
 package model
 
 import (
-	"cmp"
 	"fmt"
 
 	"github.com/supnode/supnode/fsm"
@@ -30,7 +29,7 @@ func (c *Cluster) Picture() []string {
 		}
 		lines = append(lines, supLine(s.Name, s.Status(), reason, len(s.Children), active, subs, s.Total, s.ForNodes, s.InWindow()))
 		for _, ch := range s.Children {
-			lines = append(lines, childLine(ch.Key(), ch.Status(), ch.Node, ch.Inc, ch.Restarts, cmp.Or(ch.reverted, ch.Exit), ch.State == Wanted, ch.Avoid))
+			lines = append(lines, childLine(ch.Key(), ch.Status(), ch.Node, ch.Inc, ch.Restarts, ch.Exit, ch.State == Wanted, ch.Avoid))
 		}
 	}
 	return lines

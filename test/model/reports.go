@@ -1,7 +1,6 @@
 package model
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -86,13 +85,9 @@ func (c *Cluster) ReportInitFailed(k sup.Key, inc uint64, unfit bool) Answer {
 		ch.sup.advance()
 		return ok
 	}
-	if unfit && ch.State == Placed && ch.Started && !ch.temporary() && !ch.halt && ch.part != begins && !ch.leaves() && ch.sup.Op != stopping {
+	if unfit && ch.State == Placed && ch.Started && !ch.temporary() && !ch.halt && ch.sup.Op != stopping {
 		tried := ch.tried()
 		ch.ended(sup.ExitError)
-		if ch.sup.revertsOnExit(ch, sup.CodeInitFailed) {
-			ch.sup.advance()
-			return ok
-		}
 		ch.queueRestart(tried)
 		if ch.backOff(ch.Spec.Backoff); ch.Spec.Backoff == nil {
 			ch.notBefore = c.Clock + int64(2*time.Second)
@@ -117,11 +112,8 @@ func (c *Cluster) ReportInitFailed(k sup.Key, inc uint64, unfit bool) Answer {
 // initFailed handles a start that failed on a node (S12, S18, S31).
 func (s *Sup) initFailed(ch *Child, code sup.Code, node sup.NodeName) {
 	switch {
-	case s.Op != stopping && ch.leaves():
-		s.markedChildExited(ch)
-	case !ch.Started || s.Op != stopping && ch.part == begins:
+	case !ch.Started:
 		s.neverStarted(ch, code)
-	case s.revertsOnExit(ch, code):
 	case s.Op != stopping && ch.temporary():
 		bystander := ch.halt // its group is stopping
 		ch.answer(code)
@@ -144,14 +136,9 @@ func (s *Sup) neverStarted(ch *Child, code sup.Code) {
 		s.remove(ch)
 	case s.Op == starting:
 		s.failStart(code)
-	case ch.part == begins && ch.was != nil:
-		s.revertChild(ch, code)
 	default:
 		ch.answer(code)
-		s.doneWith(ch, code)
-		if s.remove(ch); ch.in(stepActive) {
-			s.failRollout(code)
-		}
+		s.remove(ch)
 	}
 }
 
@@ -161,8 +148,6 @@ func (s *Sup) stopped(ch *Child, followed then) {
 		ch.isDown()
 	}
 	switch {
-	case s.Op != stopping && followed != terminate && ch.leaves():
-		s.markedChildExited(ch)
 	case followed == terminate:
 		s.remove(ch)
 		if s.Op != stopping {
@@ -172,9 +157,6 @@ func (s *Sup) stopped(ch *Child, followed then) {
 		s.remove(ch)
 	case followed == keep:
 		s.kept(ch)
-	case followed == change:
-		ch.halt = false // this stop also serves a group restart
-		s.installReplacement(ch)
 	case followed == restart: // a manual restart applies even to a temporary child
 		ch.halt = false
 		ch.queueRestart("")
@@ -195,16 +177,10 @@ func (s *Sup) exited(ch *Child, reason sup.ExitReason, avoid sup.NodeName) {
 	switch {
 	case s.Op == stopping: // a stopping supervisor restarts nothing (S13)
 		s.remove(ch)
-	case s.revertsOnExit(ch, sup.CodeInitFailed):
-	case ch.leaves(): // it was to stop for the change anyway
-		s.markedChildExited(ch)
-	case ch.halt: // and for the group
+	case ch.halt: // it was to stop for the group anyway
 		s.halted(ch, "")
 	case ch.restartedAfter(reason):
-		if !s.inOrder() && !ch.isSup() && (ch.probation || ch.in(stepQueued)) { // S54
-			ch.queueRestart(avoid)
-			ch.backOff(cmp.Or(ch.Spec.Backoff, &sup.DefaultBackoff))
-		} else if s.count() {
+		if s.count() {
 			ch.queueRestart(avoid)
 			ch.backOff(ch.Spec.Backoff)
 			s.restarted([]*Child{ch}, crash)
@@ -223,14 +199,14 @@ func (s *Sup) exited(ch *Child, reason sup.ExitReason, avoid sup.NodeName) {
 // exitedPermanently handles the final exit of a significant child, unless a group restart stopped it
 // (S38).
 func (s *Sup) exitedPermanently(ch *Child) {
-	if !ch.Spec.Significant || ch.awaitsTurn() || s.Op == stopping {
+	if !ch.Spec.Significant || s.Op == stopping {
 		return
 	}
 	switch s.Spec.AutoShutdown {
 	case sup.AnySignificant:
 	case sup.AllSignificant:
 		for _, x := range s.Children {
-			if x.Spec.Significant && x != ch && (x.State != Down || x.due || x.part == replaced || x.awaitsTurn() || x.byHand) { // it runs again
+			if x.Spec.Significant && x != ch && (x.State != Down || x.due || x.byHand) { // it runs again
 				return
 			}
 		}
@@ -271,8 +247,6 @@ func (s *Sup) lost(children []*Child, node sup.NodeName, failure bool, x *sup.Cr
 			s.stopped(ch, followed)
 		case s.Op == stopping:
 			s.remove(ch)
-		case ch.leaves():
-			s.markedChildExited(ch)
 		case !ch.Started: // S12: not the child's failure, at most 3 times
 			ch.halt = false
 			if ch.Lost++; ch.Lost > 3 && !s.byParent() {

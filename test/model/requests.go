@@ -25,7 +25,7 @@ func (c *Cluster) create(key string, spec sup.Spec) {
 	}
 	c.Sups = slices.DeleteFunc(c.Sups, func(x *Sup) bool { return x.Name == spec.Name })
 	s := c.beginStart(spec, nil)
-	s.starters, s.previous, s.revision = []string{key}, previous, printSpec(spec)
+	s.starters, s.previous = []string{key}, previous
 	s.advance()
 }
 
@@ -162,19 +162,8 @@ func (c *Cluster) terminate(key string, k sup.Key, reason string) {
 		return
 	}
 	if ch == nil {
-		for _, successor := range s.Children { // the child that is being replaced must not be restored
-			if successor.step != nil && successor.step.previous != nil && successor.step.previous.spec.ID == k.Child {
-				successor.step.previous = nil
-			}
-			if successor.part == begins && successor.was != nil && successor.was.spec.ID == k.Child && s.singly() {
-				successor.was = nil
-			}
-		}
 		c.end(key, sup.CodeChildNotFound)
 		return
-	}
-	if ch.awaitsTurn() {
-		ch.step, ch.part, ch.was = nil, replaced, s.place(ch)
 	}
 	ch.answer(sup.CodeChildNotFound)
 	ch.waiters = append(ch.waiters, key)
@@ -219,7 +208,7 @@ func (c *Cluster) RestartChild(key string, k sup.Key) Answer {
 		}
 		s.work()
 	}
-	if s := c.Sup(k.Supervisor); s != nil && (s.Op == working || s.Op == starting || s.Op == applying && s.change.next == nil) && c.Requests[key] == nil {
+	if s := c.Sup(k.Supervisor); s != nil && (s.Op == working || s.Op == starting) && c.Requests[key] == nil {
 		if ch := s.child(k.Child); ch != nil && (ch.State == Wanted && s.Op != starting || ch.lacksNode()) {
 			return c.ask(key, func() { carryOut(s) })
 		}

@@ -2,8 +2,7 @@ package model
 
 import sup "github.com/supnode/supnode/supervisor"
 
-// StopChild stops a child without removing it (S47). It bypasses the queue, unless an apply is
-// stopping the child.
+// StopChild stops a child without removing it (S47). It bypasses the queue.
 func (c *Cluster) StopChild(key string, k sup.Key) Answer {
 	return c.ask(key, func() {
 		s := c.Sup(k.Supervisor)
@@ -15,11 +14,7 @@ func (c *Cluster) StopChild(key string, k sup.Key) Answer {
 			c.end(key, s.refusal())
 			return
 		}
-		if ch := s.child(k.Child); ch != nil && (ch.leaves() || ch.awaitsTurn() || ch.then == change) {
-			s.queue = append(s.queue, queued{key: key, carryOut: func() { s.keep(key, k.Child) }})
-		} else {
-			s.keep(key, k.Child)
-		}
+		s.keep(key, k.Child)
 		s.advance()
 	})
 }
@@ -42,11 +37,10 @@ func (s *Sup) keep(key string, id sup.ChildID) {
 	}
 }
 
-// kept leaves a child stopped. Starts and applies continue without it, and auto_shutdown is not
+// kept leaves a child stopped. A start continues without it, and auto_shutdown is not
 // triggered (S38).
 func (s *Sup) kept(ch *Child) {
 	ch.State, ch.due, ch.halt, ch.byHand, ch.Started = Down, false, false, true, true
-	s.doneWith(ch, "")
 	ch.isDown()
 }
 

@@ -14,7 +14,6 @@ const (
 	idle     op = ""
 	starting op = "starting" // its initial children start (S12)
 	working  op = "working"  // children stop and start in order (S8–S11, S31, S33)
-	applying op = "applying" // a manifest (Live change)
 	stopping op = "stopping" // S13
 	over     op = "over"     // stopped, readable (S37)
 )
@@ -32,10 +31,7 @@ type Sup struct {
 	lastRank int    // of its children
 
 	Op       op
-	change   *manifest // of applying
 	Reason   string
-	revision string // the last manifest that was applied successfully
-	partial  bool   // a rollout of the parent began here and did not succeed
 	Children []*Child
 
 	Total, ForNodes uint64  // S22
@@ -54,7 +50,6 @@ type Sup struct {
 type queued struct {
 	key      string
 	carryOut func()
-	applies  string // the text of its manifest, if it is an apply
 }
 
 func (s *Sup) simple() bool { return s.Spec.Strategy == sup.SimpleOneForOne }
@@ -106,7 +101,6 @@ func (s *Sup) remove(ch *Child) {
 		s.c.end(key, "")
 	}
 	ch.answer(sup.CodeChildNotFound)
-	s.dropFromApply(ch)
 	s.Children = slices.DeleteFunc(s.Children, func(x *Child) bool { return x == ch })
 }
 
@@ -189,12 +183,7 @@ func (s *Sup) tally(children int, why cause) {
 // ones (S8, S9, S11).
 func (s *Sup) restartGroup(reach []*Child) {
 	for _, ch := range slices.Clone(reach) {
-		if was := ch.was; was != nil && was.idle && !was.hand { // it runs again even if the apply is reverted (S50)
-			was.idle, was.down = false, true
-		}
 		switch {
-		case ch.leaves(): // the apply stops it
-			ch.grouped = ch.held()
 		case ch.held():
 			ch.halt = true
 		case ch.State == Wanted:
@@ -233,11 +222,10 @@ func (s *Sup) advance() {
 	c.advancing = false
 }
 
-// proceed paces s once, and runs its operation. If that changes s, it proceeds again before the supervisors that it
-// has affected.
+// proceed runs the operation of s. If that changes s, it proceeds again before the supervisors that it has affected.
 func (s *Sup) proceed() {
 	c, waiting := s.c, len(s.c.touched)
-	changed := c.pacing && s.Op != stopping && s.pace()
+	changed := false
 	for s.step() {
 		changed = true
 	}
@@ -271,15 +259,12 @@ func (s *Sup) step() (again bool) {
 
 // stepAtOnce (S10): the inits of one_for_one and simple_one_for_one may overlap.
 func (s *Sup) stepAtOnce() bool {
-	complete, away := len(s.rest) == 0, s.Op != applying || !s.c.held && s.stopMarked()
+	complete := len(s.rest) == 0
 	for _, ch := range s.Children {
 		if ch.due {
 			ch.want()
 		}
 		complete = complete && ch.Started
-	}
-	if s.Op == applying {
-		return away && s.stepChange()
 	}
 	if s.Op == starting && complete {
 		return s.opOver()
@@ -291,26 +276,17 @@ func (s *Sup) stepAtOnce() bool {
 // one at a time (S8–S11).
 func (s *Sup) stepInOrder() bool {
 	for _, ch := range slices.Backward(s.Children) {
-		switch {
-		case ch.leaves() && ch.held() && s.goesDown(): // in their order with those of the group
-			if ch.State != Stopping {
-				ch.stop(change)
-			}
-			return false
-		case ch.halt:
+		if ch.halt {
 			if ch.State != Stopping {
 				ch.stop(group)
 			}
 			return false
 		}
 	}
-	if s.Op == applying && !s.stopMarked() {
-		return false
-	}
 	for _, ch := range s.Children {
 		if ch.State == Wanted || ch.State == Placed || ch.State == Stopping {
 			s.work()
-			return s.takeOverBlocked()
+			return false
 		}
 	}
 	for _, ch := range s.Children {
@@ -319,9 +295,6 @@ func (s *Sup) stepInOrder() bool {
 			ch.want()
 			return false
 		}
-	}
-	if s.Op == applying {
-		return s.stepChange()
 	}
 	if len(s.rest) > 0 {
 		return false
@@ -384,9 +357,8 @@ func (s *Sup) beginStop(reason string, failed sup.Code) {
 		s.c.end(q.key, s.refusal())
 	}
 	s.queue, s.rest = nil, nil
-	s.interruptApply()
 	for _, ch := range s.Children {
-		ch.halt, ch.due, ch.part, ch.was, ch.turn = false, false, "", nil, nil
+		ch.halt, ch.due, ch.turn = false, false, nil
 		if ch.State == Wanted {
 			ch.State = Down
 		}

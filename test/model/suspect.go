@@ -77,7 +77,7 @@ func (c *Cluster) suspectLate(x *sup.Crash) {
 		return
 	}
 	inc := x.Incarnation.Index
-	if ch := c.Child(x.Child); ch != nil && !ch.isSup() && (!ch.holdsSlot() || ch.Inc > inc) && (ch.ends == 0 || ch.culprit < inc) {
+	if ch := c.Child(x.Child); ch != nil && !ch.isSup() && (!ch.held() || ch.owed || ch.Inc > inc) && (ch.ends == 0 || ch.culprit < inc) {
 		ch.suspected(inc)
 	}
 }

@@ -17,7 +17,7 @@ func (ch *Child) isSup() bool { return ch.Spec.Supervisor != nil }
 // record of its last run (S37).
 func (ch *Child) startSub() {
 	c, spec := ch.sup.c, *ch.Spec.Supervisor
-	spec.Name, spec.Selector = ch.sup.Name.Sub(ch.Spec.ID), cmp.Or(spec.Selector, ch.sup.declaredSelector())
+	spec.Name, spec.Selector = ch.sup.Name.Sub(ch.Spec.ID), cmp.Or(spec.Selector, ch.sup.Spec.Selector)
 	c.Sups = slices.DeleteFunc(c.Sups, func(x *Sup) bool { return x.Name == spec.Name })
 	ch.State, ch.due = Placed, false
 	ch.own = c.beginStart(spec, ch)
@@ -72,7 +72,7 @@ func (s *Sup) subStopped() {
 		ch.ended(sup.ExitShutdown)
 		p.exited(ch, sup.ExitShutdown, "")
 	}
-	if ch.due && !p.inOrder() && p.child(ch.Spec.ID) == ch { // it restarts before a rollout can give it a turn
+	if ch.due && !p.inOrder() && p.child(ch.Spec.ID) == ch {
 		ch.want()
 	}
 	p.advance()

@@ -109,11 +109,6 @@ func (w *World) Step(after time.Duration, orders []string, place func(wanting []
 			if ch.State == Wanted && ch.ends > 0 && !slices.ContainsFunc(w.Model.Nodes, w.Model.mayRisk) {
 				w.Met["no node can run a suspect"]++
 			}
-			if ch.in(stepNested) {
-				w.Met["nested rollout"]++
-			} else if ch.awaitsTurn() && ch.Spec.ReplicaOf != "" {
-				w.Met["queued replica"]++
-			}
 			if ch.State == Placed && ch.Inc == w.Model.Index {
 				w.lastInc[ch.Key()] = append(w.lastInc[ch.Key()], ch.Inc)
 				w.gens[ch.Inc] = w.Model.Gen
@@ -294,13 +289,6 @@ func (w *World) order(text string) (fsm.Command, Answer, error) {
 		return c, m.Bump(), nil
 	case "released":
 		return fsm.Command{Released: &fsm.Released{Gen: m.Gen}}, m.Released(), nil
-	case "apply":
-		sp, err := parseSpec(words[1:])
-		c := request(fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: sp, Home: "n1"}})
-		return c, m.Apply(c.Request.Key, sp), err
-	case "cancel":
-		c := request(fsm.Command{CancelRollout: &fsm.CancelRollout{Supervisor: sup.Name(words[1])}})
-		return c, m.Cancel(c.Request.Key, sup.Name(words[1])), nil
 	case "rebalance":
 		limit := fsm.MaxMoves
 		if len(words) > 1 {
