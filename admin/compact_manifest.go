@@ -31,7 +31,13 @@ func (m exportedManifest) MarshalJSON() ([]byte, error) {
 	if !spreadsAnySet(&defaults) {
 		omitDefault(&m.spec.Selector, sup.LocalFirst) // only here: a nested supervisor defaults to its parent's
 	}
-	return json.Marshal(newCompactSpec(m.spec, *defaults.Intensity))
+	return json.Marshal(newCompactSpec(m.spec, *defaults.Intensity, nestedDefault(m.spec)))
+}
+
+// nestedDefault returns the intensity that a sub-supervisor without one would get in a manifest.
+func nestedDefault(s sup.Spec) sup.Intensity {
+	s.Children = append([]sup.ChildSpec{{Supervisor: &sup.Spec{}}}, s.Children...)
+	return *s.WithDefaults().Children[0].Supervisor.Intensity
 }
 
 // spreadsAnySet reports whether a manifest has replicas that are spread because it names no selector.
@@ -66,7 +72,7 @@ func omitDefault[T any](field *T, value T) {
 	}
 }
 
-func newCompactSpec(s sup.Spec, defaultIntensity sup.Intensity) compactSpec {
+func newCompactSpec(s sup.Spec, defaultIntensity, nested sup.Intensity) compactSpec {
 	defaults := sup.Spec{}.WithDefaults()
 	omitDefault(&s.Strategy, defaults.Strategy)
 	omitDefault(&s.Intensity, &defaultIntensity)
@@ -79,15 +85,15 @@ func newCompactSpec(s sup.Spec, defaultIntensity sup.Intensity) compactSpec {
 	omitDefault(&s.AutoShutdown, defaults.AutoShutdown)
 	out := compactSpec{Spec: s}
 	if s.ChildTemplate != nil {
-		out.ChildTemplate = new(newCompactChild(*s.ChildTemplate))
+		out.ChildTemplate = new(newCompactChild(*s.ChildTemplate, nested))
 	}
 	for _, c := range s.Children {
-		out.Children = append(out.Children, newCompactChild(c))
+		out.Children = append(out.Children, newCompactChild(c, nested))
 	}
 	return out
 }
 
-func newCompactChild(c sup.ChildSpec) compactChild {
+func newCompactChild(c sup.ChildSpec, nested sup.Intensity) compactChild {
 	c = c.Flattened()
 	bare := c
 	bare.Restart, bare.ShutdownTimeout, bare.InitTimeout = "", nil, nil
@@ -104,7 +110,7 @@ func newCompactChild(c sup.ChildSpec) compactChild {
 		out.Command = c.Command
 	}
 	if c.Supervisor != nil {
-		out.Supervisor = new(newCompactSpec(*c.Supervisor, sup.DefaultIntensity))
+		out.Supervisor = new(newCompactSpec(*c.Supervisor, nested, nested))
 	}
 	return out
 }

@@ -22,6 +22,7 @@ type writeSupervisor struct {
 
 type revisionList struct {
 	Revisions []sup.Revision `json:"revisions" doc:"Oldest first. The last one is the current revision."`
+	Attempts  []sup.Attempt  `json:"attempts,omitempty" doc:"The last ten applies that failed, and those that then restored the last revision. Oldest first."`
 }
 
 type exportManifest struct {
@@ -82,11 +83,11 @@ func (a *api) historyRoutes() {
 	})
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: path + "/history", OperationID: "list-revisions", Tags: tags,
-		Summary:   "List the last ten successful manifests",
+		Summary:   "List the last ten successful manifests and failed applies",
 		Responses: refuses(asking, missing), Metadata: map[string]any{needs: Operator},
 	}, func(ctx context.Context, in *getSupervisor) (*read[revisionList], error) {
 		ans, err := a.read(ctx, in.Reading, backend.Query{Kind: backend.QueryHistory, Supervisor: in.Supervisor, Revision: new(uint64)})
-		return answered(ans, revisionList{append([]sup.Revision{}, ans.Revisions...)}), err
+		return answered(ans, revisionList{append([]sup.Revision{}, ans.Revisions...), ans.Attempts}), err
 	})
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: path + "/manifest", OperationID: "export-manifest", Tags: tags,

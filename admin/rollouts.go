@@ -21,6 +21,7 @@ type cancelRollout struct {
 	param.Writing
 	Supervisor sup.Name `path:"sup"`
 	Request    string   `query:"request" maxLength:"255" doc:"Cancel only the running or queued restart that was sent with this Idempotency-Key."`
+	Rollout    uint64   `query:"rollout" minimum:"1" doc:"Cancel only the rollout with this ID, and fail with conflict if a later one is in progress."`
 	StopJobs   bool     `query:"stop_jobs" doc:"Also stop and revert the jobs that the rollout has started."`
 }
 
@@ -78,7 +79,7 @@ func (a *api) rollingRestart(ctx context.Context, in *rollingRestart) (*struct{ 
 }
 
 func (a *api) cancelRollout(ctx context.Context, in *cancelRollout) (*struct{}, error) {
-	cancel := &fsm.CancelRollout{Supervisor: in.Supervisor, Request: in.Request, StopJobs: in.StopJobs}
+	cancel := &fsm.CancelRollout{Supervisor: in.Supervisor, Request: in.Request, StopJobs: in.StopJobs, Rollout: in.Rollout}
 	_, err := a.node.Do(ctx, fsm.Command{CancelRollout: cancel}, in.IdempotencyKey)
 	return nil, err
 }

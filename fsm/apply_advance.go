@@ -95,6 +95,9 @@ func (tx *txn) stepInOrder(sv *supervisor) {
 		}
 	}
 	tx.takeOverBlocked(sv)
+	if sv.record.isLooping() {
+		tx.endWaitsForLoop(sv)
+	}
 }
 
 // runQueued runs a request of any kind that can wait in the queue.

@@ -47,6 +47,9 @@ func (tx *txn) paceSupervisor(sv *supervisor) {
 	if sv.record.hasSteps() {
 		tx.advanceRollout(sv)
 	}
+	if sv.record.hasTrials() {
+		tx.endTrials(sv)
+	}
 	if sv.hasGatedStarts() {
 		tx.gateStarts(sv)
 	}

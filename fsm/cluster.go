@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/supnode/supnode/internal/format/feature"
@@ -38,7 +40,19 @@ func (s *State) Upgradable(to *Upgrade, servers ...sup.NodeName) *sup.Problem {
 		renameVersionIn(p.Reasons)
 		return p
 	}
-	return s.checkLiteralSecrets(to) // not in Apply, because even a refused entry would rule out a downgrade
+	// These checks are not in Apply, because even a refused entry would rule out a downgrade.
+	return cmp.Or(s.checkLiteralSecrets(to), s.checkNoStart(to))
+}
+
+// checkNoStart delays an upgrade while an app starts, so that the start ends under the rules under which it began.
+func (s *State) checkNoStart(to *Upgrade) *sup.Problem {
+	for t := range s.trees.All() {
+		if rec := s.Supervisor(t.Name); to.Version > s.version && rec != nil && rec.starting() {
+			return &sup.Problem{Code: sup.CodeBusy, Supervisor: t.Name, Detail: fmt.Sprintf(
+				"%s is starting; upgrade the cluster when it runs, or stop it with `supnode stop %[1]s`", t.Name)}
+		}
+	}
+	return nil
 }
 
 func (s *State) checkUpgrade(to *Upgrade, servers []sup.NodeName) *sup.Problem {

@@ -51,3 +51,15 @@ func TestRefusedUpgradeNamesTheClusterVersion(t *testing.T) {
 		}
 	}
 }
+
+func TestUpgradeWaitsWhileAnAppStarts(t *testing.T) {
+	p := newPlayer(t, format.Version-1)
+	p.run("nodes n1 | start app a")
+	if problem := p.s.Upgradable(&Upgrade{Version: format.Version}, "n1"); problem == nil || problem.Code != sup.CodeBusy {
+		t.Errorf("got %v while app starts, want busy", problem)
+	}
+	p.run("finish")
+	if problem := p.s.Upgradable(&Upgrade{Version: format.Version}, "n1"); problem != nil {
+		t.Errorf("app runs, but the upgrade is refused: %v", problem)
+	}
+}

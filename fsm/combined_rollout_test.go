@@ -2,7 +2,9 @@ package fsm
 
 import (
 	"encoding/json"
+	"slices"
 
+	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -30,12 +32,18 @@ var _ = addFeature(combinedFeature{
 			}
 		},
 		func(g *scenario, s *sup.Spec) {
+			if s.Name != "" && g.s.has(feature.RecordedFailures) {
+				s.ImageOverrides = []sup.ImageOverride{{Written: "shop:1", Image: "shop:2"}}
+			}
+		},
+		func(g *scenario, s *sup.Spec) {
 			if g.s.version >= 3 {
 				s.Selector = sup.SpreadReplicas
 			}
 		},
 	},
 	actions: []action{
+		{3, (*scenario).reshapeApp},
 		onChild(3, anyChild, func(g *scenario, c *Child) *Command {
 			return g.request(Command{RollingRestart: &RollingRestart{
 				Supervisor: c.Key.Supervisor, Set: oneOf(g, "", c.Spec.ReplicaOf), Healthy: oneOf[sup.Duration](g, 0, 1e9),
@@ -43,7 +51,11 @@ var _ = addFeature(combinedFeature{
 		}),
 		onChild(2, anyChild, func(g *scenario, c *Child) *Command {
 			queued := oneOf(g, subset(g, g.s.Supervisor(c.Key.Supervisor).Queue)...)
-			return g.request(Command{CancelRollout: &CancelRollout{Supervisor: c.Key.Supervisor, Request: queued.Key}})
+			cancel := &CancelRollout{Supervisor: c.Key.Supervisor, Request: queued.Key}
+			if r := g.s.Supervisor(c.Key.Supervisor).Rollout; r != nil && queued.Key == "" && g.s.has(feature.RecordedFailures) {
+				cancel.Rollout = oneOf(g, 0, r.ID, r.ID-1)
+			}
+			return g.request(Command{CancelRollout: cancel})
 		}),
 		onChild(3, placedChild, func(g *scenario, c *Child) *Command {
 			return &Command{Move: &Move{Key: c.Key, Inc: c.Inc, Force: g.oneIn(8), Unfit: g.oneIn(8)}}
@@ -51,6 +63,19 @@ var _ = addFeature(combinedFeature{
 	},
 	progress: finishJob,
 })
+
+// reshapeApp adds a child in the same apply in which another gets a new ID or count.
+func (g *scenario) reshapeApp() *Command {
+	next := g.file.Clone()
+	if s, c := g.position(&next); c != nil && c.ID != "" {
+		c.ID, c.Count = oneOf(g, c.ID, oneOf(g, scenarioIDs...)), oneOf(g, nil, new(2), new(3))
+		s.Children = slices.Insert(s.Children, g.rng.IntN(len(s.Children)+1), g.worker(oneOf(g, scenarioIDs...)))
+		if len(next.WithDefaults().Validate()) == 0 {
+			g.file = next
+		}
+	}
+	return g.applyApp()
+}
 
 // finishJob lets a running job exit. A significant job shuts its supervisor down, which a parent may
 // restart forever (S38); an operator eventually terminates such a subtree.

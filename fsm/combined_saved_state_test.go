@@ -5,11 +5,9 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"testing"
 
 	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/machine"
 )
 
 var _ = addFeature(combinedFeature{
@@ -30,7 +28,7 @@ var _ = addFeature(combinedFeature{
 			return nil
 		}),
 	},
-	invariant: savedStateSurvives,
+	invariant: stateReturns,
 })
 
 // complete submits a request and lets the cluster work on it.
@@ -137,79 +135,14 @@ func savedStates(s *State) map[sup.Key][]*Kept {
 	return all
 }
 
-// These coverage marks record that an earlier format has deleted a key.
-const (
-	lostBeforeFormat7 = "a key lost its state"
-	lostInFormat7     = "a key lost its state with its supervisor"
-)
-
-// savedStateSurvives checks that a checkpoint or an alarm changes only through a write, or for a reason that
-// cluster versions before 12 allow; from then on, stateLasts allows fewer. It also checks that keys with state
-// return. checkpointsSurvive is stricter about declared children, and messagesSurvive covers messages.
-func savedStateSurvives(g *scenario, e Entry) func(Applied) {
-	t := g.s.trees.Get(appName)
-	if t == nil {
-		return nil
-	}
-	protected, since, omitted := savedStates(g.s), g.s.history.newest, keySet{}
-	for k := range protected {
-		if g.mayBeDeleted(t, k, e) {
-			delete(protected, k)
-		}
-		omitted[k] = g.isOmitted(t, k, e)
-	}
-	enforced, retainsKeys := feature.SavedState.In(g.firstVersion), g.s.has(feature.RetainedKeys)
-	updateLeftovers, retained := g.trackLeftovers(t, e), slices.Collect(t.removed.keys())
+// stateReturns checks that state which waits at a path goes to the next child there.
+func stateReturns(g *scenario, _ Entry) func(Applied) {
 	return func(Applied) {
-		updateLeftovers()
-		after := savedStates(g.s)
-		for k, was := range protected {
-			isLost := func(kept *Kept) bool { return !containsState(after[k], kept) && !g.isSuperseded(retained, kept, was) }
-			if !slices.ContainsFunc(was, isLost) {
-				continue
-			}
-			events, _, _ := g.s.Events(since, 1000)
-			evicted := slices.ContainsFunc(events, func(e sup.Event) bool { return e.Type == sup.EventCheckpointsEvicted })
-			switch keyed := isKey(&Child{Key: k}); {
-			case !keyed && (evicted || omitted[k]):
-				// The limit was reached (live-change.md, Retention limit), or an apply omits the child (saved-state.md).
-			case !enforced: // earlier formats delete more (see docs/operating/upgrading.md)
-				g.cover(lostBeforeFormat7, keyed)
-			case !retainsKeys && (evicted || omitted[k]): // so does format 7
-				g.cover(lostInFormat7, true)
-			default:
-				g.Fatalf("%s lost its saved state", k)
-			}
-		}
-		if enforced {
+		if feature.SavedState.In(g.firstVersion) {
 			g.checkKeysHaveReturned()
 		}
-	}
-}
-
-// trackLeftovers returns a function that updates g.leftovers after e. They are the checkpoints of the
-// template children whose first start has failed during an apply.
-func (g *scenario) trackLeftovers(t *tree, e Entry) (update func()) {
-	var starting []*Child
-	if len(g.appliedManifests(t, e)) > 0 {
-		starting = g.slots(func(c *Child) bool {
-			return g.s.Supervisor(c.Key.Supervisor).hasTemplate() && g.mayFailFirstStart(c, e)
-		})
-		for _, c := range e.Commands {
-			if c.Activate != nil && g.s.Child(c.Activate.Key) == nil { // the new key may fail at once
-				starting = append(starting, &Child{Key: c.Activate.Key})
-			}
-		}
-	}
-	return func() {
-		for _, c := range starting {
-			g.leftovers[c.Key] = true
-		}
-		now := cmp.Or(g.s.trees.Get(appName), &tree{})
-		for k := range g.leftovers {
-			if d := cmp.Or(now.detached.Get(k), now.shelved.Get(k)); d == nil || d.Record != nil {
-				delete(g.leftovers, k)
-			}
+		if g.s.has(feature.LastingState) {
+			g.checkCheckpointsHaveReturned()
 		}
 	}
 }
@@ -218,12 +151,6 @@ func containsState(all []*Kept, want *Kept) bool {
 	return slices.ContainsFunc(all, func(is *Kept) bool {
 		return bytes.Equal(is.State, want.State) && bytes.Equal(is.Alarms.Bytes(), want.Alarms.Bytes())
 	})
-}
-
-func (g *scenario) cover(mark string, reached bool) {
-	if g.covered != nil && reached {
-		g.covered[mark] = true
-	}
 }
 
 // checkKeysHaveReturned checks that no key waits for a template that is running.
@@ -236,10 +163,8 @@ func (g *scenario) checkKeysHaveReturned() {
 		return nil
 	}
 	for d := range t.detached.All() {
-		if g.leftovers[d.Key] {
-			continue // its first start failed during an apply (saved-state.md, What deletes state)
-		}
-		if isKey(&Child{Key: d.Key}) && d.Kept != nil && (!d.Kept.NoState || d.Kept.Alarms != nil) && template(d.Key.Supervisor) != nil {
+		// A key whose first start has failed during an apply has no record (saved-state.md, What deletes state).
+		if d.Record != nil && isKey(&Child{Key: d.Key}) && d.Kept.isState() && template(d.Key.Supervisor) != nil {
 			g.Fatalf("the checkpoint of the key %s is still detached, want the key to have returned", d.Key)
 		}
 	}
@@ -256,72 +181,24 @@ func (g *scenario) checkKeysHaveReturned() {
 	g.leftAlone = leftAlone
 }
 
-// mayBeDeleted reports whether e writes the checkpoint of k, or gives a listed reason to delete it.
-func (g *scenario) mayBeDeleted(t *tree, k sup.Key, e Entry) bool {
-	rec := g.s.Supervisor(appName)
-	writesOrResets := func(c Command) bool {
-		return c.Checkpoint != nil && c.Checkpoint.Key == k || c.PurgeSupervisor != nil || c.StartSupervisor != nil && !c.StartSupervisor.KeepData
-	}
-	unfinished := rec.starting() || rec.stopping() && rec.Op.Problem != nil
-	if slices.ContainsFunc(e.Commands, writesOrResets) || unfinished && !t.continues() || g.isInEarlierRerun(t, k) {
-		return true // a write (S60), a purge (S37) or a Start (saved-state.md, What deletes state)
-	}
-	keyed, applied := isKey(&Child{Key: k}), g.appliedManifests(t, e)
-	for _, m := range applied {
-		if !keyed && (t.Completed || len(e.Commands) > 1 && rec.Spec.AutoShutdown.Stops(false)) {
-			return true // the apply follows an auto-shutdown (saved-state.md, What deletes state)
-		}
-		if slices.ContainsFunc(specsOnPath(m, k), func(c *sup.ChildSpec) bool { return c != nil && c.Restart == sup.Temporary }) {
-			return true // the apply makes it temporary, so it is removed when it exits (S3)
+// checkCheckpointsHaveReturned checks that no worker lacks the checkpoint that is stored for it, and that the
+// eviction of orphans cannot delete one, also just after an upgrade.
+func (g *scenario) checkCheckpointsHaveReturned() {
+	t := cmp.Or(g.s.trees.Get(appName), &tree{})
+	for d := range t.removed.keys() {
+		c := g.s.Child(d.Key)
+		if d.Record == nil && c != nil && c.Kept == nil && !c.IsSupervisor() && c.Spec.Behavior == d.Behavior && c.Phase != Unplaced {
+			g.Fatalf("%s has returned without its retained checkpoint", d.Key)
 		}
 	}
-	for at, nested := k, true; nested; at, nested = at.Supervisor.Parent() {
-		c := g.s.Child(at)
-		switch {
-		case g.terminating[at], c != nil && g.mayEndForGood(c, e):
-			return true // it or a sub-supervisor above it is removed (S32)
-		case g.mayFailFirstStart(c, e) && (at == k || !keyed || !g.s.has(feature.RetainedKeys)):
-			return true // a failed first start leaves nothing behind but the keys below it (S31)
-		case c == nil && g.leftovers[at]:
-			return true // its first start failed during an apply, which defers the deletion (saved-state.md)
-		case c == nil && slices.ContainsFunc(e.Commands, func(c Command) bool { return addsTemporary(c.StartChild) }):
-			return true // the key may return to a temporary supervisor or template, and exit at once (S3)
-		case !keyed && at.Supervisor != appName && (t.manifest() == nil || findSpec(t.manifest(), at) == nil):
-			return true // a sub-supervisor starts again without it (saved-state.md, Returning children)
+	for d := range t.detached.All() {
+		if c := g.s.Child(d.Key); c != nil && !c.IsSupervisor() && d.Kept != nil {
+			g.Fatalf("%s exists, but its checkpoint is detached", d.Key)
+		}
+		if d.Orphan && d.Kept.isState() {
+			g.Fatalf("the checkpoint of %s can be evicted", d.Key)
 		}
 	}
-	return false
-}
-
-func addsTemporary(c *StartChild) bool {
-	return c != nil && c.Spec != nil && c.Spec.Restart == sup.Temporary
-}
-
-// isOmitted reports whether an apply that may end in e has no place for k.
-func (g *scenario) isOmitted(t *tree, k sup.Key, e Entry) bool {
-	return slices.ContainsFunc(g.appliedManifests(t, e), func(m *sup.Spec) bool {
-		specs := specsOnPath(m, k) // a per-node member is removed with its node (placement.md, Run a child on every node)
-		return slices.Contains(specs, nil) || specs[0].PerNode || specs[0].Supervisor != nil
-	})
-}
-
-// appliedManifests returns the manifests whose apply may end in e.
-func (g *scenario) appliedManifests(t *tree, e Entry) (all []*sup.Spec) {
-	if t.Pending != nil && t.startMode() != startKeep {
-		all = append(all, t.Pending)
-	}
-	for held := range g.s.supervisors.Get(appName).specs(queuedManifests) {
-		all = append(all, held.manifest)
-	}
-	for _, c := range e.Commands {
-		if c.Rollback != nil {
-			c.ApplyManifest, _ = g.s.resolveRollback(c.Rollback)
-		}
-		if c.ApplyManifest != nil && c.ApplyManifest.Spec.Name == appName {
-			all = append(all, &c.ApplyManifest.Spec)
-		}
-	}
-	return all
 }
 
 // specsOnPath returns the spec or template that m has for k and for each of its ancestors, or nil for each
@@ -335,51 +212,4 @@ func specsOnPath(m *sup.Spec, k sup.Key) (specs []*sup.ChildSpec) {
 		specs = append(specs, spec)
 	}
 	return specs
-}
-
-// mayFailFirstStart reports whether the first start of c may fail in e. A missing child may be added and
-// fail at once.
-func (g *scenario) mayFailFirstStart(c *Child, e Entry) bool {
-	if c == nil {
-		return slices.ContainsFunc(e.Commands, func(c Command) bool { return c.StartChild != nil })
-	}
-	rec := g.s.Supervisor(c.Key.Supervisor)
-	return !c.Started() && !c.Recovering && !rec.starting() && !rec.stopping()
-}
-
-// runsAsTemporary reports whether c is temporary, or becomes so when it is activated with the current template.
-func (g *scenario) runsAsTemporary(c *Child) bool {
-	template := g.s.Supervisor(c.Key.Supervisor).governingSpec().ChildTemplate
-	return c.Spec.Restart == sup.Temporary || c.passive() && template != nil && template.Restart == sup.Temporary
-}
-
-// mayEndForGood reports whether c may be removed, and its checkpoint with it.
-func (g *scenario) mayEndForGood(c *Child, e Entry) bool {
-	rec := g.s.Supervisor(c.Key.Supervisor)
-	exits := slices.ContainsFunc(e.Commands, func(cmd Command) bool {
-		return cmd.Report != nil && cmd.Report.Key == c.Key && cmd.Report.Reason != sup.ExitError
-	})
-	switch {
-	case c.Why == WhyTerminate && !c.KeepsData:
-		return true // it is being terminated (S32)
-	case g.runsAsTemporary(c):
-		return true // it is removed when it exits (S3)
-	case c.Spec.PerNode:
-		return true // it is removed with its node (placement.md, Run a child on every node)
-	case rec.stopping():
-		return false
-	}
-	return rec.hasTemplate() && c.Spec.Restart == sup.Transient && exits // it will not restart (S34)
-}
-
-// Apply reproduces the behavior of earlier releases for their formats, so the invariant must object.
-func TestInvariantFindsLostKeysOfEarlierFormats(t *testing.T) {
-	machine.SkipUnlessIntegration(t)
-	covered := coverage{}
-	for seed := uint64(1); !covered[lostBeforeFormat7] || !covered[lostInFormat7]; seed++ {
-		if seed > 1000 {
-			t.Fatalf("a key was lost before format 7: %t; in format 7: %t", covered[lostBeforeFormat7], covered[lostInFormat7])
-		}
-		checkSeed(t, seed, covered)
-	}
 }

@@ -39,23 +39,3 @@ func (g *scenario) unresponsiveNodes() *Unresponsive {
 	}
 	return []*Unresponsive{{Nodes: scenarioNodes[:1]}, {Nodes: scenarioNodes[1:]}, {All: true}, 10: nil}[g.s.index%11]
 }
-
-// scaledSets returns the sets that are being scaled, or may be during e.
-func (g *scenario) scaledSets(e Entry) (sets []sup.Key) {
-	add := func(apply *ApplyManifest) {
-		if apply != nil && apply.Scaled != nil {
-			sets = append(sets, *apply.Scaled)
-		}
-	}
-	rec := g.s.Supervisor(appName)
-	if rec.Op != nil {
-		add(&ApplyManifest{Scaled: rec.Op.Scaled})
-	}
-	for _, q := range rec.Queue {
-		add(q.ApplyManifest)
-	}
-	for _, c := range e.Commands {
-		add(c.ApplyManifest)
-	}
-	return sets
-}

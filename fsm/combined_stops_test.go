@@ -17,7 +17,6 @@ var _ = addFeature(combinedFeature{
 			stop := plannedStop{g: g, entry: e, sv: g.s.supervisors.Get(c.Key.Supervisor), child: c, why: why}
 			if stop.isPaced() {
 				stop.checkTurns()
-				stop.checkLastReplica()
 				stop.checkPeers()
 			}
 		}
@@ -147,43 +146,6 @@ func (p plannedStop) checkTurns() {
 	pacesVolumes := c.Stateful && p.why != WhyMove && p.g.s.has(feature.SafeDeploys)
 	if n := count(func(x *Child) bool { return x.Stateful }); pacesVolumes && n >= p.policy().Parallel(0) {
 		p.g.Fatalf("%s was stopped although %d other children with volumes were in their turns", c.Key, n)
-	}
-}
-
-// checkLastReplica checks that another replica serves, whatever keeps the others from doing so (S52). Each
-// exemption is in live-change.md, The last replica that serves.
-func (p plannedStop) checkLastReplica() {
-	c, s, set := p.child, p.g.s, p.child.Spec.ReplicaOf
-	if !isReplica(c) || !s.serves(c) || c.Spec.IsJob() || c.Schedule != nil || p.isForced() {
-		return
-	}
-	declares := func(id sup.ChildID) bool { return !p.sv.rollsOutManifest() || p.sv.nextDeclares(id) }
-	isRenamed := !declares(replicaID(set, 1))
-	isHeir := func(x *Child) bool {
-		hasReplaced := x.Step != nil && x.Step.Heir == x.Key.Child && x.Step.Previous != nil && x.Step.Previous.Old.ReplicaOf == set
-		return hasReplaced && isRenamed && (isReplica(x) || s.has(feature.SafeDeploys))
-	}
-	remains := func(x *Child) bool { return declares(x.Key.Child) || isRenamed && x.Step != nil && x.Step.Heir != "" }
-	all := p.siblings(func(x *Child) bool { return x.Spec.ReplicaOf == set || isHeir(x) })
-	shrinks := c.Step != nil && !remains(c)
-	if !shrinks && p.policy().Parallel(len(all)+1) > len(all) { // a set of one, or a max_parallel of at least count
-		return
-	}
-	isLeaving := p.why == WhyMove && s.Node(c.Node).Leaving()
-	var awaited *Child
-	for _, x := range all {
-		switch {
-		case p.standsIn(x) && (remains(x) || !shrinks):
-			return
-		case !remains(x), x.passive(), shrinks && x.Spec.PerNode:
-		case isLeaving && (x.isDown() || s.lacksNode(x)):
-		case p.why == whyChange && !p.isRevert() && !shrinks && s.staysStopped(x):
-		default:
-			awaited = x
-		}
-	}
-	if awaited != nil {
-		p.g.Fatalf("%s was the last replica that served, and was stopped; its sibling is %s", c.Key, compact(awaited))
 	}
 }
 

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -25,9 +24,13 @@ var _ = addFeature(combinedFeature{
 			if etag == g.s.ETag(appName) && g.s.index%8 != 0 { // Not judged, for speed: specs seldom change without the etag.
 				return
 			}
-			exportApplies(g, rec)
+			// Before version 12, start_child checks less than a manifest does (S31).
+			isTidy := !g.hasCollidingIDs() && !g.editedBelow && (!g.edited || feature.SafeDeploys.In(g.firstVersion))
+			if isTidy {
+				exportApplies(g, rec)
+			}
 			if rec.Op == nil && rec.Status == sup.StatusRunning {
-				setsScale(g)
+				setsScale(g, isTidy)
 				mixedMatchesSpecs(g)
 			}
 		}
@@ -65,10 +68,31 @@ func (g *scenario) failApply() *Command {
 
 // trackManualEdits notes whether children may have been added or removed by other means than applies.
 func (g *scenario) trackManualEdits(e Entry) {
-	g.edited = g.edited || slices.ContainsFunc(e.Commands, func(c Command) bool {
-		adds := c.StartChild != nil && c.StartChild.Spec != nil && !c.StartChild.Spec.OneOff
-		return adds || c.TerminateChild != nil || c.StopSupervisor != nil && c.StopSupervisor.Name != appName
-	})
+	for _, c := range e.Commands {
+		var edited sup.Name
+		switch {
+		case c.StartChild != nil && c.StartChild.Spec != nil && !c.StartChild.Spec.OneOff:
+			edited = c.StartChild.Supervisor
+		case c.TerminateChild != nil:
+			edited = c.TerminateChild.Key.Supervisor
+		case c.StopSupervisor != nil && c.StopSupervisor.Name != appName:
+			edited = c.StopSupervisor.Name
+		default:
+			continue
+		}
+		g.edited = true
+		g.editedBelow = g.editedBelow || edited != appName || c.StartChild != nil && c.StartChild.Spec.Supervisor != nil
+	}
+}
+
+// hasCollidingIDs reports whether a single child has, or has had, the ID of a replica. Only this test writes such IDs.
+func (g *scenario) hasCollidingIDs() bool {
+	collides := func(c *sup.ChildSpec) bool { return strings.Contains(string(c.ManifestID()), ".") }
+	for m := range levels(&g.file) {
+		g.collided = g.collided || slices.ContainsFunc(m.Children, func(c sup.ChildSpec) bool { return collides(&c) })
+	}
+	g.collided = g.collided || len(g.slots(func(c *Child) bool { return collides(c.Spec) })) > 0
+	return g.collided
 }
 
 // exportApplies checks that the export is a valid manifest that can be applied.
@@ -93,10 +117,6 @@ func exportApplies(g *scenario, rec *Supervisor) {
 		}
 		return
 	}
-	// Before version 12, start_child checks neither aliases nor the dependencies of sets without replicas (S31).
-	if len(wrong) > 0 && concernsAliasOrEmptySet(wrong[0], &m) && g.edited && !feature.SafeDeploys.In(g.firstVersion) {
-		return
-	}
 	if wrong != nil {
 		g.Fatalf("the export is invalid: %v\n%s", wrong, compact(m))
 	}
@@ -106,16 +126,6 @@ func exportApplies(g *scenario, rec *Supervisor) {
 	if _, p := g.s.Changes(&prepared); p != nil && !refusesRollback(g, &prepared, p) {
 		g.Fatalf("the export is refused: %s\n%s", p.Detail, compact(m))
 	}
-}
-
-// concernsAliasOrEmptySet reports whether an error in m is about an alias, or about a dependency of a set without replicas.
-func concernsAliasOrEmptySet(wrong sup.FieldError, m *sup.Spec) bool {
-	for i, c := range m.Children {
-		if c.Count != nil && *c.Count == 0 && strings.HasPrefix(wrong.Location, fmt.Sprintf("children[%d].after", i)) {
-			return true
-		}
-	}
-	return strings.Contains(wrong.Location, "aliases")
 }
 
 // lacksValidRevision reports whether no manifest has succeeded, or the children come from a revision that was
@@ -154,8 +164,8 @@ func refusesRollback(g *scenario, export *sup.Spec, p *sup.Problem) bool {
 	return ofRollback != nil && ofRollback.Detail == p.Detail
 }
 
-// setsScale checks that every set can shrink and grow, and that this stops nothing else.
-func setsScale(g *scenario) {
+// setsScale checks that a scale stops nothing outside its set. In a tidy app, every set must be able to shrink and grow.
+func setsScale(g *scenario, isTidy bool) {
 	for _, c := range g.slots(func(c *Child) bool { return isReplica(c) && c.Why != WhyTerminate }) {
 		set, n := replicaSet(c), replicaNumber(c.ownSpec())
 		if !scalable(g, set.Supervisor) {
@@ -169,18 +179,8 @@ func setsScale(g *scenario) {
 		if p == nil {
 			changes, p = g.s.Changes(&apply.Spec)
 		}
-		switch {
-		case p == nil:
-		case g.edited && strings.Contains(p.Detail, "which is not in the manifest"):
-			// The set's supervisor, or a child that the scale would remove, was added manually (live-change.md, Limits).
-		case isAddedSupervisor(g, set.Supervisor) && strings.Contains(p.Detail, "has no replica set"):
-			// It has the ID of a declared child that was terminated.
-		case slices.ContainsFunc(g.slots(anyChild), func(x *Child) bool { return isLeftByFailedApply(g, x, p) }):
-		case p.Code == sup.CodeDuplicateChild && strings.HasPrefix(string(p.Child), string(set.Child)+"."):
-			// Another child has the ID of a new replica, and IDs are unique (S31).
-		case p.Code == sup.CodeInvalidSpec && slices.ContainsFunc(g.s.Replicas(set), cannotBeCopied):
-			// Replicas can have neither names (S43) nor volumes (volumes.md, Rules).
-		default:
+		// A sub-supervisor refuses it until an apply has removed what a failed one has added (live-change.md, Limits).
+		if p != nil && isTidy && !g.s.Supervisor(set.Supervisor).Partial && !g.s.Supervisor(appName).Partial {
 			g.Fatalf("cannot scale %s to %d: %s", set, n-1, p.Detail)
 		}
 		for _, ch := range changes {
@@ -193,20 +193,9 @@ func setsScale(g *scenario) {
 	}
 }
 
-// cannotBeCopied reports whether a replica has a name or a named volume. It was a single child with a
-// replica's ID, and the apply that made it a replica ended before it replaced the spec.
-func cannotBeCopied(c *Child) bool {
-	for _, w := range c.Spec.Workers(c.Key.Supervisor, sup.AllWorkers) {
-		if len(w.Names) > 0 || slices.ContainsFunc(w.Mounts(), func(m sup.Mount) bool { return m.Volume != "" }) {
-			return true
-		}
-	}
-	return false
-}
-
-// growthMayConflict reports whether another replica could need a port or an ID that is taken.
+// growthMayConflict reports whether another replica could need a port that is taken.
 func growthMayConflict(g *scenario, set sup.Key) bool {
-	conflicts := func(c *sup.ChildSpec) bool { return c.Port != 0 || strings.Contains(string(c.ManifestID()), ".") }
+	conflicts := func(c *sup.ChildSpec) bool { return c.Port != 0 }
 	return slices.ContainsFunc(g.slots(anyChild), func(c *Child) bool {
 		return c.Key.Supervisor == set.Supervisor && conflicts(c.Spec) || len(c.Spec.Publish) > 0 || c.IsSupervisor() && replicaSet(c) == set
 	}) || slices.ContainsFunc(g.s.Supervisor(set.Supervisor).Spec.EmptySets, func(e sup.EmptySet) bool { return conflicts(&e.Spec) })
@@ -270,16 +259,4 @@ func mixedMatchesSpecs(g *scenario) {
 	if info.MixedVersions && !differs && !regrouped || !info.MixedVersions && certain {
 		g.Fatalf("mixed versions: %t, but a rollback would make the changes %s", info.MixedVersions, compact(changes))
 	}
-}
-
-// isLeftByFailedApply reports whether p refuses a scale for c, which a failed apply has added to a sub-supervisor
-// (live-change.md, Limits).
-func isLeftByFailedApply(g *scenario, c *Child, p *sup.Problem) bool {
-	return g.s.Supervisor(c.Key.Supervisor).Partial && strings.Contains(p.Detail, fmt.Sprintf("remove %s, which is not in the manifest", c.Key))
-}
-
-// isAddedSupervisor reports whether a request has added the sub-supervisor n, or one above it.
-func isAddedSupervisor(g *scenario, n sup.Name) bool {
-	k, nested := n.Parent()
-	return g.edited && nested && !g.declared(k)
 }

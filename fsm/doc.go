@@ -115,6 +115,8 @@
 //   - step: a child's share of a rollout; turn: its permission to be out of service for a replacement
 //   - heir: a new child that replaces a removed one in the same turn, as in a rename
 //   - parked: stopped by an apply that removes it without an heir, and kept until the apply has succeeded
+//   - copy: one of the workers of a tree that share a route or published port; proven: trusted to stand in
+//   - hastened: a new copy that starts before the turn of the last old one
 //   - peer: one of the children of a tree that run the same program on separate volumes
 //   - available: running for min_healthy_time; serving: running, reachable and not unready
 //   - tree: the data of a top-level supervisor that outlives its children, such as its revisions

@@ -44,6 +44,7 @@ func (tx *txn) disposeState(sv *supervisor, c *Child) {
 	case c.KeepsData:
 		tx.retainAt(c)
 	case c.Final:
+		tx.announce(deletion{c.Key, causeRemoved, c})
 		tx.deleteCheckpoints(c)
 	case !c.Undeclared || tx.detachRecord(sv, c):
 	case lasts:
@@ -180,6 +181,7 @@ func (tx *txn) orphanUnexpected(t *tree) {
 // apply, that is left to the end of the apply. Before version 12, only the keys below it are retained, and its
 // checkpoints are deleted unless the last revision declares the child.
 func (tx *txn) startChildFailed(sv *supervisor, c *Child) {
+	tx.announce(deletion{c.Key, causeFirstStart, c})
 	if !sv.record.applying() {
 		tx.retainKeysBelow(c)
 	}
@@ -222,6 +224,7 @@ func (tx *txn) forgetDetached(k *Checkpoint) Result {
 	if _, p := tx.Checkpoint(k.Key); p != nil {
 		return refused(p)
 	}
+	tx.announce(deletion{path: k.Key, cause: causeRequested})
 	t := tx.editTree(TopLevel(k.Key.Supervisor))
 	t.detached.forget(k.Key)
 	t.shelved.forget(k.Key)

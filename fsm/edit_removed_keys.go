@@ -78,6 +78,7 @@ func (tx *txn) deleteRetained(k sup.Key) bool {
 	if t == nil {
 		return false
 	}
+	tx.announce(deletion{path: k, cause: causeRequested})
 	deletedKey := t.removed.deleteKey(k)
 	deletedSubtree := t.removed.deleteWithin(k.Supervisor.Sub(k.Child))
 	var checkpoints []*detachedCheckpoint // of the children that a stopped sub-supervisor declared

@@ -22,7 +22,7 @@ func (tx *txn) retainCheckpointsAt(c *Child) {
 		return
 	}
 	if d := t.detached.Get(c.Key); d != nil {
-		t.unclaim(d)
+		tx.unclaim(t, d)
 	}
 	if c.IsSupervisor() {
 		tx.retainCheckpoints(t, func(d *detachedCheckpoint) bool { return d.isBelow(c.Key) })
@@ -41,20 +41,26 @@ func (tx *txn) retainCheckpoints(t *tree, match func(*detachedCheckpoint) bool) 
 		}
 	}
 	for _, d := range matching {
-		t.unclaim(d)
+		tx.unclaim(t, d)
 	}
 }
 
 // unclaim moves the checkpoint of d from t.detached to t.removed, unless d is a key with its record. That of a
 // generated child is deleted, because the next child with its ID would be a different one.
-func (t *tree) unclaim(d *detachedCheckpoint) {
+func (tx *txn) unclaim(t *tree, d *detachedCheckpoint) {
 	if d.isKey() || d.Kept == nil {
 		return
 	}
-	t.detached.forget(d.Key)
-	if generated := d.Behavior == "" && d.Key.Child.IsGenerated(); d.Kept.isState() && !generated {
+	switch generated := d.Behavior == "" && d.Key.Child.IsGenerated(); {
+	case generated:
+		tx.announce(deletion{path: d.Key, cause: causeRemoved})
+	case d.Kept.isState():
+		if t.removed.unclaimed(d.Key, d.Behavior) != nil {
+			tx.announce(deletion{path: d.Key, cause: causeSuperseded})
+		}
 		t.removed.put(&detachedCheckpoint{Key: d.Key, Kept: d.Kept.settled(), Behavior: d.Behavior})
 	}
+	t.detached.forget(d.Key)
 }
 
 // claimCheckpoint gives the editable worker c, unless it has a checkpoint, the one that is retained for it.
@@ -83,6 +89,7 @@ func (tx *txn) discardTentative(c *Child) {
 	if t == nil {
 		return
 	}
+	tx.announce(deletion{c.Key, causeFirstStart, c})
 	if d := t.detached.Get(c.Key); d != nil && d.isTentative() {
 		t.detached.take(c.Key)
 	}

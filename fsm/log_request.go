@@ -119,6 +119,8 @@ type CancelRollout struct {
 	Request string `cbor:"2,keyasint,omitempty"`
 	// StopJobs also reverts the jobs that the rollout has started, which are otherwise left to finish.
 	StopJobs bool `json:"stop_jobs" cbor:"910,keyasint,omitempty" since:"9"`
+	// Rollout, if set, restricts the cancellation to the rollout with this ID.
+	Rollout uint64 `cbor:"1690,keyasint,omitempty" since:"13,optional"`
 }
 
 // RollingRestart restarts a supervisor's children in turns, with their current specs.

@@ -1,6 +1,12 @@
 package fsm
 
-import "github.com/supnode/supnode/internal/format/feature"
+import (
+	"fmt"
+	"slices"
+
+	"github.com/supnode/supnode/internal/format/feature"
+	sup "github.com/supnode/supnode/supervisor"
+)
 
 // While a group stops, Op.Down is the Order of its first child, and Op.Cursor moves from its last child
 // down to that one. Op.Down is 0 if no group is stopping.
@@ -23,6 +29,66 @@ func (tx *txn) restartGroup(sv *supervisor, failed *Child) {
 	// This can only extend a group that is already stopping, because exits within it are not failures.
 	op.Down = from
 	tx.queueGroup(sv)
+	tx.countGroupRestart(sv, failed)
+}
+
+// countGroupRestart notices a group whose first children keep crashing before the last have started. Its operation
+// would never end, and neither would the requests behind it (S11a).
+func (tx *txn) countGroupRestart(sv *supervisor, failed *Child) {
+	if !tx.has(feature.LoopingGroups) || sv.record.isLooping() {
+		return
+	}
+	tx.editOp(sv).GroupRestarts++
+	if rec := sv.record; rec.isLooping() && rec.applying() && rec.rolling() && rec.Op.Next == nil {
+		p := groupLoops(sup.CodeInitFailed, rec.Name)
+		p.Child, p.Detail = failed.Key.Child, fmt.Sprintf("child %s keeps failing: %s", failed.Key, p.Detail)
+		tx.editOp(sv).addFailure(p)
+		tx.recordFailedApply(rec.Name, p)
+		tx.answerApplyEarly(sv, failed, p, "; the group keeps restarting until you apply a correction or roll back")
+	}
+}
+
+func groupLoops(code sup.Code, n sup.Name) *sup.Problem {
+	return &sup.Problem{Code: code, Supervisor: n, Detail: fmt.Sprintf(
+		"the children of %s have restarted together %d times without finishing their start", n, maxGroupRestarts)}
+}
+
+// endWaitsForLoop fails the requests that are queued behind a looping group, except for applies, which take over.
+// It also fails the start of the group if a deploy has brought it. Any other start continues, because the group
+// has worked before, and may only be waiting for something outside.
+func (tx *txn) endWaitsForLoop(sv *supervisor) {
+	n, isOther := sv.record.Name, func(q Queued) bool { return !q.isApply() }
+	if sv.record.starting() && tx.isDeployed(sv) {
+		tx.undoStart(sv, groupLoops(sup.CodeInitFailed, n))
+	} else if slices.ContainsFunc(sv.record.Queue, isOther) {
+		for _, q := range tx.takeQueuedIf(sv, isOther) {
+			tx.failRequest(sv, q, explained(groupLoops(sup.CodeConflict, n), "; apply a correction or roll back"))
+		}
+	}
+}
+
+// isDeployed reports whether the starting supervisor sv is part of a new app, or of a child that an apply starts.
+func (s *State) isDeployed(sv *supervisor) bool {
+	for _, c := s.parent(sv.record.Name); c != nil; _, c = s.parent(c.Key.Supervisor) {
+		if c.Part == PartStarts {
+			return true
+		}
+	}
+	top := TopLevel(sv.record.Name)
+	return s.Supervisor(top).starting() && s.trees.Get(top).Stopped == nil
+}
+
+// answerApplyEarly fails the rollout and the requests of an apply to a group because of the child c. The operation
+// continues, but another apply can take over.
+func (tx *txn) answerApplyEarly(sv *supervisor, c *Child, cause *sup.Problem, consequence string) {
+	tx.finishRollout(sv, cause)
+	op := tx.editOp(sv)
+	waiters := op.Waiters
+	op.Waiters = nil
+	told := explained(cause, consequence)
+	for _, key := range waiters {
+		tx.complete(key, &Outcome{Supervisor: sv.record.Name, Child: c.Key.Child, Problem: told})
+	}
 }
 
 // queueGroup queues the unplaced children of a stopping group to start with it.

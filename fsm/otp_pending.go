@@ -86,14 +86,7 @@ func (tx *txn) waitsForNode(sv *supervisor, c *Child, p *sup.Problem) {
 			if op := sv.record.Op; op.Early && p.Code == sup.CodeInitFailed {
 				cause, consequence = op.Problem, tx.endedEarly()
 			}
-			tx.finishRollout(sv, cause)
-			op := tx.editOp(sv)
-			waiters := op.Waiters
-			op.Waiters = nil
-			told := explained(cause, consequence)
-			for _, key := range waiters {
-				tx.complete(key, &Outcome{Supervisor: sv.record.Name, Child: c.Key.Child, Problem: told})
-			}
+			tx.answerApplyEarly(sv, c, cause, consequence)
 		}
 		tx.touch(sv) // a queued apply may now take over
 	}

@@ -125,7 +125,7 @@ func (tx *txn) markRunning(sv *supervisor, c *Child, pid int) {
 	}
 	tx.countRunning(sv, c, 1)
 	tx.answerStartWaiters(sv, c, nil)
-	countedByStep := c.Turn != nil && (c.Step != nil || !tx.has(feature.PartialApplies))
+	countedByStep := c.Turn != nil && (c.Step != nil && !sv.record.hasTrials() || !tx.has(feature.PartialApplies))
 	if c.Part == PartStarts && !countedByStep {
 		tx.countProgress(sv)
 	}

@@ -1,6 +1,10 @@
 package fsm
 
-import "slices"
+import (
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
 
 // resumeSupervisor starts a stopped top-level supervisor with the children and checkpoints that its tree
 // has retained.
@@ -41,6 +45,7 @@ func (tx *txn) purgeSupervisor(c *PurgeSupervisor) Result {
 	if p := tx.checkStopped("purge", c.Name); p != nil {
 		return refused(p)
 	}
+	tx.announce(deletion{path: sup.Key{Supervisor: c.Name}, cause: causeRequested})
 	tx.dropTree(c.Name)
 	for _, n := range slices.Clone(tx.stopped) {
 		if within(n, c.Name) {

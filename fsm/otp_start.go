@@ -146,6 +146,7 @@ func (tx *txn) undoStart(sv *supervisor, p *sup.Problem) {
 	op := sv.record.Op
 	if len(op.Changes) > 0 && tx.has(feature.FailedStarts) { // only a start by an apply has Changes
 		tx.recordFailedStart(sv, p)
+		tx.recordFailedApply(sv.record.Name, p)
 	}
 	tx.stopAll(sv, string(p.Code), &Op{Kind: opStopping, Starters: op.Starters, Problem: p, Remove: true})
 }

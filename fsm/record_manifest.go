@@ -235,6 +235,9 @@ func specSize(s *sup.Spec) int64 {
 	if s.ChildTemplate != nil {
 		n += childSize(s.ChildTemplate)
 	}
+	for _, o := range s.ImageOverrides {
+		n += int64(len(o.Written) + len(o.Image))
+	}
 	if s.Origin != nil {
 		n += int64(len(s.Origin.Repository) + len(s.Origin.Directory))
 		for _, text := range slices.Concat(s.Origin.Files, s.Origin.Remotes) {

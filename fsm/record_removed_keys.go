@@ -50,6 +50,14 @@ func (m *removedKeys) put(d *detachedCheckpoint) {
 	}
 }
 
+// unclaimed returns the checkpoint that is retained for exactly this path and behavior, or nil.
+func (m *removedKeys) unclaimed(k sup.Key, behavior string) *detachedCheckpoint {
+	if r := m.Get(templateID{path: k.Supervisor, behavior: behavior, unclaimed: true}); r != nil {
+		return r.keys.Get(k)
+	}
+	return nil
+}
+
 // claim removes and returns the unclaimed checkpoint for a child with the path k and a behavior, or nil. One
 // from before version 12 has no behavior, and suits any.
 func (m *removedKeys) claim(k sup.Key, behavior string) *Kept {

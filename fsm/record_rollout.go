@@ -39,6 +39,8 @@ type Rollout struct {
 	Force bool `cbor:"221,keyasint,omitempty" since:"4"`
 	// Monitoring is set once the steps wait only for update.monitor.
 	Monitoring bool `cbor:"660,keyasint,omitempty" since:"6"`
+	// OnTrial is set while a halted rollout keeps the steps of last copies that are not proven yet.
+	OnTrial bool `cbor:"1690,keyasint,omitempty" since:"13"`
 }
 
 // StepState is the progress of one child in a rollout.
@@ -87,6 +89,13 @@ type Handover struct {
 	To    sup.ChildID `cbor:"2,keyasint"`
 }
 
+// Relocation records that an apply moves a single worker to another supervisor.
+type Relocation struct {
+	From sup.Key        `cbor:"1,keyasint"`
+	To   sup.Key        `cbor:"2,keyasint"`
+	Old  *sup.ChildSpec `cbor:"3,keyasint,omitempty"` // set if the worker is to return when the apply fails
+}
+
 // Turn is held by a child from its planned stop until its successor is available, fails or proves
 // unplaceable. It is immutable.
 type Turn struct {
@@ -129,8 +138,11 @@ func (rec *Supervisor) hasSteps() bool { return rec.rolling() && rec.Rollout.Ste
 
 // awaitsRollout reports whether steps or sub-supervisors keep the operation from ending.
 func (rec *Supervisor) awaitsRollout() bool {
-	return rec.rolling() && (rec.Rollout.Stepping || rec.Rollout.Subtrees > 0)
+	return rec.rolling() && (rec.Rollout.Stepping || rec.Rollout.Subtrees > 0 || rec.Rollout.OnTrial)
 }
+
+// hasTrials reports whether a halted rollout waits for last copies to be proven.
+func (rec *Supervisor) hasTrials() bool { return rec.rolling() && rec.Rollout.OnTrial }
 
 // awaitsChildren reports whether starts or a rollout keep the operation in progress from ending.
 func (rec *Supervisor) awaitsChildren() bool { return rec.Op.Left != 0 || rec.awaitsRollout() }
@@ -189,7 +201,7 @@ func (c *Child) startsInPlace(n *Node) bool {
 // needsPacing reports whether a supervisor has work that paceSupervisor may advance.
 func (sv *supervisor) needsPacing() bool {
 	queueMayMove := len(sv.record.Queue) > 0 && sv.inRollingUpdate() || sv.record.queuesWithoutOperation()
-	return len(sv.replicas.turns) > 0 || sv.record.hasSteps() || sv.hasGatedStarts() || queueMayMove
+	return len(sv.replicas.turns) > 0 || sv.record.hasSteps() || sv.record.hasTrials() || sv.hasGatedStarts() || queueMayMove
 }
 
 // hasGatedStarts reports whether an unplaced child may have to wait for its dependencies.

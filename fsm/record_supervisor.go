@@ -106,10 +106,26 @@ type Op struct {
 	Handovers []Handover    `cbor:"1552,keyasint,omitempty" since:"12"`
 	// Listening is ApplyManifest.Listening. Only a top-level supervisor has it.
 	Listening []int `cbor:"1553,keyasint,omitempty" since:"12"`
+	// Hastened has the children that start or take their turn at once, because the last copy of a service waits for them.
+	Hastened    []sup.ChildID `cbor:"1690,keyasint,omitempty" since:"13"`
+	Relocations []Relocation  `cbor:"1691,keyasint,omitempty" since:"13"`
+	// GroupRestarts counts how often a failure has restarted the group during the operation, up to maxGroupRestarts.
+	GroupRestarts int `cbor:"1692,keyasint,omitempty" since:"13"`
+}
+
+// maxGroupRestarts is the number of restarts after which a group is not expected to finish its start (S11a).
+const maxGroupRestarts = 10
+
+// isLooping reports whether the group of a supervisor keeps restarting before all its children have started.
+func (rec *Supervisor) isLooping() bool {
+	return rec.Op != nil && rec.Op.GroupRestarts == maxGroupRestarts
 }
 
 // addFailure counts a child that failed to start. The first problem is the one that is reported.
 func (op *Op) addFailure(p *sup.Problem) { op.Missed, op.Problem = op.Missed+1, cmp.Or(op.Problem, p) }
+
+// reordersSteps reports whether anything but dependencies makes the steps and starts of an apply leave the start order.
+func (op *Op) reordersSteps() bool { return len(op.Unpaired)+len(op.Hastened)+len(op.Relocations) > 0 }
 
 // Queued is a request that waits for the operation in progress. Exactly one command is set.
 type Queued struct {

@@ -51,6 +51,38 @@ type treeHeader struct {
 	// HasKeys is set while the tree is stopped and has state, which exempts it from eviction. Before
 	// version 12, only the state of keys counts.
 	HasKeys bool `cbor:"990,keyasint,omitempty" since:"8"`
+	// Attempts has the last applies that failed, and those that then restored the last revision. Oldest first.
+	Attempts []*attempt `cbor:"1690,keyasint,omitempty" since:"13"`
+}
+
+// attempt is an apply that added no revision. It is immutable.
+type attempt struct {
+	Revision uint64      `cbor:"1,keyasint"` // the last one at that time
+	Wall     int64       `cbor:"2,keyasint"`
+	By       string      `cbor:"3,keyasint,omitempty"`
+	Images   []sup.Image `cbor:"4,keyasint,omitempty"`
+	Code     sup.Code    `cbor:"5,keyasint,omitempty"` // empty if it restored Revision
+	Child    sup.Name    `cbor:"6,keyasint,omitempty"`
+	Detail   string      `cbor:"7,keyasint,omitempty"`
+}
+
+func (a *attempt) hasFailed() bool { return a.Code != "" }
+
+// lastApplyFailed reports whether the history ends with a failure.
+func (t *tree) lastApplyFailed() bool {
+	if len(t.Attempts) == 0 || len(t.Revisions) == 0 {
+		return false
+	}
+	last := t.Attempts[len(t.Attempts)-1]
+	return last.hasFailed() && last.Revision == t.lastRevision().Number
+}
+
+// imagesOf returns the distinct images of a manifest.
+func imagesOf(manifest *sup.Spec) (images []sup.Image) {
+	for _, source := range manifest.Images() {
+		images = append(images, source.Image)
+	}
+	return slices.Compact(images)
 }
 
 // attempted reports whether Attempted has id.

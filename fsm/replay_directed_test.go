@@ -3,7 +3,6 @@
 package fsm
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 	"strconv"
@@ -98,11 +97,4 @@ func (p *player) doDirected(t *testing.T, order string) {
 	default:
 		p.run(order)
 	}
-}
-
-func parseJSON[T any](t *testing.T, text string) (v T) {
-	if err := json.Unmarshal([]byte(text), &v); err != nil {
-		t.Fatalf("parsing %s: %v", text, err)
-	}
-	return v
 }

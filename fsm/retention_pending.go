@@ -102,6 +102,7 @@ const (
 func (tx *txn) finishManifest(t *tree, action manifestAction) {
 	if action != discardManifest && t.Pending != nil { // nil if the operation began before the upgrade to version 3
 		tx.addRevision(t, t.Pending)
+		tx.recordRecovery(t)
 		tx.pruneLegacyDefaults(t)
 		t.Attempted = nil
 	}

@@ -155,6 +155,9 @@ func (s *State) childrenToRetain(sv *supervisor) (children []*Child) {
 // supervisor returns to the stopped state that it had before.
 func (tx *txn) treeStopped(rec *Supervisor, failedStart bool) {
 	t := tx.editTree(rec.Name)
+	if failedStart || t != nil && t.Stopped != nil {
+		tx.announce(deletion{path: sup.Key{Supervisor: rec.Name}, cause: causeFirstStart})
+	}
 	switch {
 	case t == nil:
 		return

@@ -119,6 +119,9 @@ func (tx *txn) beginStopPhase(sv *supervisor, op *Op, force bool) {
 		}
 	}
 	tx.pairLegacyHeirs(sv)
+	if p := sv.checkRelocations(); p != nil {
+		tx.failRollout(sv, p)
+	}
 }
 
 // terminateDisplaced terminates the one-off commands whose IDs a manifest needs. If the apply replaced
@@ -221,9 +224,10 @@ func (tx *txn) stopReplaced(sv *supervisor) {
 func (tx *txn) finishApply(sv *supervisor) {
 	if sv.record.Op.Early {
 		tx.returnParked(sv, false)
+		tx.returnRelocated(sv)
 	}
 	rec := tx.edit(sv)
-	op := rec.Op
+	op, isRecorded := rec.Op, rec.isLooping() && !rec.rolling()
 	tx.finishRollout(sv, op.Problem)
 	rec.Op = nil
 	if op.Early {
@@ -235,6 +239,9 @@ func (tx *txn) finishApply(sv *supervisor) {
 	if op.Scaled != nil {
 		tx.treeScaled(rec.Name, *op.Scaled, succeeded)
 	} else {
+		if !succeeded && !isRecorded {
+			tx.recordFailedApply(rec.Name, op.Problem)
+		}
 		tx.treeApplied(rec.Name, succeeded)
 		rec.Mixed = !succeeded && tx.storesMixedAfterFailure(rec)
 	}

@@ -28,6 +28,9 @@ func (tx *txn) cancelRollout(c *CancelRollout) Result {
 			detail += "; it is starting, and `supnode sup stop` aborts that"
 		}
 		return refused(&sup.Problem{Code: sup.CodeConflict, Supervisor: rec.Name, Detail: detail})
+	case c.Rollout != 0 && c.Rollout != rec.Rollout.ID:
+		return refused(&sup.Problem{Code: sup.CodeConflict, Supervisor: rec.Name, Detail: fmt.Sprintf(
+			"rollout %d of supervisor %q has ended, and a later one is in progress; nothing was cancelled", c.Rollout, rec.Name)})
 	case tx.onHold:
 		return refused(busy("cannot cancel a rollout while the cluster is held after a recovery; try again later", noBound))
 	default:

@@ -34,7 +34,7 @@ func TestProtectedStarts(t *testing.T) {
 		"an overdue start is replaced":     {web, "deploy v1 | deploy v2 | overdue web | = v1:stopping | earlier rollout_cancelled | finish | = v2 | outcome"},
 		"an overdue update is replaced":    {web, updating + "overdue web | deploy v3 | = v2:stopping | finish | = v3 | outcome"},
 		"init_timeout is never overdue":    {limited, updating + "deploy v3 | overdue web | = v2:restarting"},
-		"a volume is never overdue":        {stateful, updating + "deploy v3 | overdue web | = v2:restarting"},
+		"a volume is overdue too":          {stateful, updating + "deploy v3 | = v2:restarting | overdue web | = v2:stopping | finish | = v3"},
 		"another start is still protected": {web + api, "deploy v1 | deploy v2 | overdue web | = v1:starting v1:starting | " +
 			"running app/api | overdue web | finish | = v2 v2 | outcome"},
 		"the last revision cancels":     {limited, updating + "deploy v1 | = v2:stopping | finish | = v1 | outcome"},

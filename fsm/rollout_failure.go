@@ -95,7 +95,11 @@ func (tx *txn) haltRollout(sv *supervisor, p *sup.Problem) {
 		if c.inStep(stepNested) {
 			tx.failRollout(tx.subtree(c), p)
 		} else if c.Step != nil {
+			needsTrial, previous := tx.needsTrial(sv, c), c.Step.Previous
 			tx.discardStep(sv, c, p)
+			if needsTrial {
+				tx.continueTrial(sv, sv.children.Get(c.Key.Child), previous)
+			}
 		}
 	}
 	if parent, _ := tx.rolloutParent(sv); parent != nil {

@@ -22,7 +22,8 @@ type pairing struct {
 
 // A unit is a child or replica set that an apply removes or adds, or the part of a set that it does.
 type unit struct {
-	id       sup.ChildID   // the manifest ID
+	id       sup.ChildID // the manifest ID
+	first    keyedSpec
 	children []sup.ChildID // those that can have an heir, or be one, in start order
 	runs     bool          // a removed unit has a child that runs or is about to restart
 	entrance []string      // its routes and published ports
@@ -46,6 +47,9 @@ func (tx *txn) pairChildren(sv *supervisor, parts map[sup.ChildID]Part) pairing 
 	pairUnits(removed, added, func(u *unit) []string { return u.claims }, onlyMatch)
 	pairUnits(removed, added, func(u *unit) []string { return u.program }, onlyMatch)
 	separateRivals(removed, added)
+	sv.separateRelocated(removed)
+	tx.separateCrowded(sv, removed)
+	tx.markContinuedServices(sv, removed, added)
 
 	p := pairing{heirs: map[sup.ChildID]sup.ChildID{}, unpartnered: map[sup.ChildID]bool{}, parks: sv.record.Op.Scaled == nil}
 	for _, old := range removed {
@@ -104,6 +108,7 @@ func addToUnit(units *[]*unit, byID map[sup.ChildID]*unit, n sup.Name, spec *sup
 	u := byID[spec.ManifestID()]
 	if u == nil {
 		u = &unit{id: spec.ManifestID(), program: []string{programOf(spec)}, entrance: entranceOf(n, spec)}
+		u.first = keyedSpec{sup.Key{Supervisor: n, Child: spec.ID}, spec}
 		byID[u.id], *units = u, append(*units, u)
 	}
 	u.claims = append(u.claims, claimsOf(n, spec)...)
@@ -125,11 +130,14 @@ func entranceOf(n sup.Name, spec *sup.ChildSpec) (entrance []string) {
 	return entrance
 }
 
+// portClaim begins the claim of a fixed port.
+const portClaim = "port "
+
 // claimsOf returns the fixed ports, names and volumes of a child of supervisor n, and of its descendants.
 func claimsOf(n sup.Name, spec *sup.ChildSpec) (claims []string) {
 	for _, c := range spec.Workers(n, sup.DeclaredWorkers) {
 		if c.Port != 0 {
-			claims = append(claims, fmt.Sprint("port ", c.Port))
+			claims = append(claims, fmt.Sprint(portClaim, c.Port))
 		}
 		for _, name := range c.Names {
 			claims = append(claims, "name "+name)
@@ -151,6 +159,22 @@ func (sv *supervisor) markResizedSets(removed, added []*unit) {
 	}
 	for _, u := range slices.Concat(removed, added) {
 		if u.partner == nil && continues[u.id] {
+			u.partner = u
+		}
+	}
+}
+
+// markContinuedServices finds the units without a partner whose service continues with several copies, as when a set
+// becomes per_node. They are no singletons, so the new ones need not wait for the old ones, and stay after a failure.
+func (s *State) markContinuedServices(sv *supervisor, removed, added []*unit) {
+	for _, u := range slices.Concat(removed, added) {
+		worker := &Child{Key: u.first.key, Spec: u.first.spec}
+		if u.partner != nil || !s.isCopy(worker) {
+			continue
+		}
+		svc := serviceOf(worker)
+		existsNow := sv.children.Get(worker.Key.Child) != nil || !isEmpty(s.otherCopies(svc, sv, worker))
+		if declared, parallel, _ := s.declaredCopies(svc); existsNow && declared > parallel {
 			u.partner = u
 		}
 	}
@@ -208,6 +232,23 @@ func separateRivals(removed, added []*unit) {
 					rival.separate()
 				}
 			}
+		}
+	}
+}
+
+// separateCrowded takes the partner from a removed set if that partner needs the fixed port of a replica that has no
+// heir. A sub-supervisor into which the set moves would otherwise start while that replica still runs.
+func (s *State) separateCrowded(sv *supervisor, removed []*unit) {
+	for _, old := range removed {
+		if old.partner == nil || !s.has(feature.LastCopy) {
+			continue
+		}
+		isNeeded := func(claim string) bool { return slices.Contains(old.partner.claims, claim) }
+		holdsNeeded := func(id sup.ChildID) bool {
+			return slices.ContainsFunc(claimsOf(sv.record.Name, sv.children.Get(id).Spec), isNeeded)
+		}
+		if heirs := len(old.partner.children); slices.ContainsFunc(old.children[min(heirs, len(old.children)):], holdsNeeded) {
+			old.separate()
 		}
 	}
 }

@@ -119,7 +119,7 @@ func (tx *txn) returnParked(sv *supervisor, stopping bool) {
 		isHandedOver := slices.ContainsFunc(sv.record.Op.Handovers, func(h Handover) bool {
 			return slices.Contains(claims, h.Claim) && tx.hasClaim(sv.children.Get(h.To), h.Claim)
 		})
-		if isHandedOver || undoIsUnfinished {
+		if isHandedOver || undoIsUnfinished || tx.hasRelocated(sv, c) {
 			tx.dropParked(sv, c)
 			continue
 		}

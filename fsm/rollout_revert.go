@@ -59,6 +59,10 @@ func (tx *txn) revertChild(sv *supervisor, c *Child, p *sup.Problem) {
 	default:
 		consequence = tx.text("the child was reverted to its previous spec")
 	}
+	if sv.record.hasTrials() { // its own trial ends with its version
+		c = tx.editChild(sv, c)
+		c.Step = nil
+	}
 	tx.endApplyEarly(sv, explained(p, "; "+consequence))
 	tx.restoreChild(sv, c, old, p)
 }

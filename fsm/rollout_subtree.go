@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/supnode/supnode/internal/format/feature"
@@ -15,7 +16,7 @@ import (
 // canRollInside reports whether c is a running sub-supervisor. A group that is blocked by a failing
 // child does not qualify: it might never get to the rollout, so it is replaced as a whole.
 func (s *State) canRollInside(c *Child) bool {
-	if !c.IsSupervisor() || c.Phase != Running || s.subtree(c).record.stopping() {
+	if !c.IsSupervisor() || c.Phase != Running || s.subtree(c).record.stopping() || s.subtree(c).record.isLooping() {
 		return false
 	}
 	if sub := s.subtree(c); sub.inTransition() {
@@ -43,7 +44,7 @@ func (s *State) subtreesToRoll(sv *supervisor, next *sup.Spec, changes []sup.Cha
 		}
 	}
 	// In a group, the change of another child may restart the sub-supervisor anyway.
-	if next.Strategy.InOrder() && (affected > 1 || s.blockingChild(sv) != nil) {
+	if next.Strategy.InOrder() && (affected > 1 && !s.retunesSubtrees(sv, next, onlyInside) || s.blockingChild(sv) != nil) {
 		return nil
 	}
 	subtrees := map[sup.ChildID]*sup.ChildSpec{}
@@ -62,12 +63,49 @@ func (s *State) subtreesToRoll(sv *supervisor, next *sup.Spec, changes []sup.Cha
 	return subtrees
 }
 
+// retunesSubtrees reports whether all the affected children of sv are sub-supervisors that can be updated from within,
+// and at most one of them starts or stops anything. A new default of their restart intensity then restarts no group.
+func (s *State) retunesSubtrees(sv *supervisor, next *sup.Spec, onlyInside map[sup.ChildID]bool) bool {
+	declared, disruptive := specsByID(next), 0
+	for id, isInside := range onlyInside { // any order: all must pass
+		c, spec := sv.children.Get(id), declared[id]
+		if !isInside || !s.canRollInside(c) || s.removedKeysOf(sv.record.Name.Sub(id), spec.Supervisor) != nil {
+			return false
+		}
+		if c.Spec.Supervisor.Strategy != spec.Supervisor.Strategy {
+			return false
+		}
+		disrupts := func(ch sup.Change) bool { return ch.Action != sup.ChangeSet }
+		if slices.ContainsFunc(treeDiff(c.Spec.Supervisor, spec.Supervisor), disrupts) || s.subtree(c).record.Partial {
+			disruptive++
+		}
+	}
+	return disruptive <= 1 && s.has(feature.NestedWaits)
+}
+
 // subManifest turns spec, which declares a sub-supervisor in the manifest parent, into a manifest of its
 // own. The result has the sub-supervisor's full name, and inherits the parent's selector if it sets none.
 func subManifest(parentName sup.Name, parent *sup.Spec, spec *sup.ChildSpec) *sup.Spec {
 	m := *spec.Supervisor
 	m.Name, m.Selector = parentName.Sub(spec.ID), cmp.Or(m.Selector, parent.Selector, sup.LocalFirst)
 	return &m
+}
+
+// levels yields a manifest and the manifests of all its sub-supervisors, with names and selectors.
+func levels(spec *sup.Spec) iter.Seq[*sup.Spec] {
+	return func(yield func(*sup.Spec) bool) {
+		for queue := []*sup.Spec{spec}; len(queue) > 0; queue = queue[1:] {
+			m := queue[0]
+			if !yield(m) {
+				return
+			}
+			for i := range m.Children {
+				if m.Children[i].Supervisor != nil {
+					queue = append(queue, subManifest(m.Name, m, &m.Children[i]))
+				}
+			}
+		}
+	}
 }
 
 // withSubtreeChanges replaces the restart of each subtree by the changes inside it, as ID/CHILD.

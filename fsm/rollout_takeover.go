@@ -29,7 +29,8 @@ import (
 //
 //	takeOverBlocked  a group's restart or  is any apply            on arrival and  becomes part of the
 //	                 apply, whose next                             after each      new apply
-//	                 child has no node                             step
+//	                 child has no node, or                         step
+//	                 that keeps looping
 //
 //	endsStartEarly   the start of a        is anything but the     after each      ends; the services
 //	                 Compose project       same manifest again     step            go on starting

@@ -115,20 +115,23 @@ func TestRolloutRules(t *testing.T) {
 			" | finish | deploy v2 | finish | = v2 | down n1 | finish | = v2:pending | nodes n1 | finish | = v2"},
 		"S28 pinned child in a subtree": {`{"id": "tier", "supervisor": {"children": [` + pinned + `]}}`,
 			"drain n1 | restart app/tier | finish | = v1"},
-		"S28 replica that stayed":                    {perNode, "drain n2 | ended app/web.2 error | leader | finish | = v1 v1 v1"},
-		"S53 failing replica first":                  {pair, "ended app/web.2 error | deploy v2 | = v1 v2:restarting"},
-		"S53 restart skips stopped":                  {set, "halt app/web.1 | finish | roll | finish | = v1:stopped v1 v1 | rollout succeeded"},
-		"S53 pending replica":                        {perNode, "down n3 | deploy v2 | finish | = v2 v2 v2:pending | rollout succeeded"},
-		"S54 crash after the turn":                   {set, "deploy v2" + replaced + " | ended app/web.1 error | finish | = v1 v1 v1 | rollout failed"},
-		"S54 routed replicas are monitored together": {routed, "deploy v2 | finish | = v2 v2 v2 | advance 9s | rollout running | advance 1s | rollout succeeded"},
-		"S54 crash after the last turn":              {routed, "deploy v2 | finish | advance 9s | ended app/web.3 error | finish | = v2 v2 v1 | rollout failed | history 1"},
-		"S54 single routed child":                    {routedAlone, "deploy v2 | finish | advance 5s | ended app/web error | finish | = v1 | rollout failed | mixed false"},
-		"S54 monitored child exits normally":         {routedAlone, "deploy v2 | finish | ended app/web normal | finish | = v1 | rollout failed"},
-		"S54 monitored restart":                      {routedAlone, "roll | finish | advance 5s | ended app/web error | rollout failed"},
+		"S28 replica that stayed":   {perNode, "drain n2 | ended app/web.2 error | leader | finish | = v1 v1 v1"},
+		"S53 failing replica first": {pair, "ended app/web.2 error | deploy v2 | = v1 v2:restarting"},
+		"S53 restart skips stopped": {set, "halt app/web.1 | finish | roll | finish | = v1:stopped v1 v1 | rollout succeeded"},
+		"S53 pending replica":       {perNode, "down n3 | deploy v2 | finish | = v2 v2 v2:pending | rollout succeeded"},
+		"S54 crash after the turn":  {set, "deploy v2" + replaced + " | ended app/web.1 error | finish | = v1 v1 v1 | rollout failed"},
+		"S54 routed replicas are monitored together": {routed, "deploy v2 | finish | advance 9s | = v2 v2 v1 | advance 1s | finish" +
+			" | = v2 v2 v2 | advance 9s | rollout running | advance 1s | rollout succeeded"},
+		"S54 crash after the last turn": {routed, "deploy v2 | finish | advance 10s | finish | advance 9s | ended app/web.3 error" +
+			" | finish | = v2 v2 v1 | rollout failed | history 1"},
+		"S54 single routed child":            {routedAlone, "deploy v2 | finish | advance 5s | ended app/web error | finish | = v1 | rollout failed | mixed false"},
+		"S54 monitored child exits normally": {routedAlone, "deploy v2 | finish | ended app/web normal | finish | = v1 | rollout failed"},
+		"S54 monitored restart":              {routedAlone, "roll | finish | advance 5s | ended app/web error | rollout failed"},
 		"S54 monitored subtree": {`{"id": "tier", "supervisor": {"children": [` + routedAlone + `]}}`,
 			"deploy v2 | finish | rollout running | ended app/tier/web error | finish | = v1 | rollout failed"},
-		"S54 monitor is off":           {web + `, "route": "shop.test", "update": {"monitor": "0s"}}`, "deploy v2 | finish | rollout succeeded"},
-		"S54 monitor without a route":  {web + `, "update": {"monitor": "1m"}}`, "deploy v2 | finish | advance 59s | rollout running | advance 1s | rollout succeeded"},
+		"S54 monitor is off": {web + `, "route": "shop.test", "update": {"monitor": "0s"}}`, "deploy v2 | finish | rollout succeeded"},
+		"S54 monitor without a route": {web + `, "update": {"monitor": "1m"}}`, "deploy v2 | finish | advance 1m | finish | advance 59s" +
+			" | rollout running | advance 1s | rollout succeeded"},
 		"S54 scaling is not monitored": {routed, "scale 4 | finish | rollout succeeded | scale 2 | finish | rollout succeeded"},
 		"S54 old replicas back off": {set, "deploy v2 | ended app/web.2 error | ended app/web.3 error" +
 			" | = v1:stopping v1:backoff v1:backoff | finish | = v2 v2 v2"},
@@ -216,4 +219,11 @@ func TestChildThatFitsNowhereElseRestartsOnDrainedNode(t *testing.T) {
 	p.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, `{"id": "db", "command": "/$V", "reserve": {"memory": "1GiB"}}`, "v1")}})
 	p.run("finish | nodes n2 | drain n1 | leaderless | ended app/db error")
 	p.want("reason against n1", p.s.Ineligible(p.s.Child(key("app", "db")), p.s.Node("n1")), "")
+}
+
+func parseJSON[T any](t *testing.T, text string) (v T) {
+	if err := json.Unmarshal([]byte(text), &v); err != nil {
+		t.Fatalf("parsing %s: %v", text, err)
+	}
+	return v
 }

@@ -106,7 +106,8 @@ func (s *State) salvageTree(sv *supervisor, descendants []*Child) (t *tree, drop
 	old := cmp.Or(s.trees.Get(rec.Name), &tree{})
 	t = &tree{
 		treeHeader: treeHeader{
-			Name: rec.Name, Revisions: old.Revisions, Attempted: old.Attempted, Retains: true, Completed: old.Completed,
+			Name: rec.Name, Revisions: old.Revisions, Attempted: old.Attempted, Attempts: old.Attempts,
+			Retains: true, Completed: old.Completed,
 		},
 	}
 	checkpoints := slices.Collect(old.detached.All())

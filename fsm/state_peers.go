@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"iter"
 	"path"
+	"regexp"
 	"slices"
+	"strings"
+	"unicode"
 
 	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
@@ -31,12 +34,44 @@ func programOf(c *sup.ChildSpec) string {
 	return "image " + cmp.Or(repository, string(command.Image)) // an uploaded image has only its digest
 }
 
-// formerProgram is the program that c had before the rollout in progress.
-func (c *Child) formerProgram() string {
-	if c.Step != nil && c.Step.Previous != nil {
-		return programOf(c.Step.Previous.Old)
+// interpreters matches the programs that say nothing about a service, because they only run a script.
+var interpreters = regexp.MustCompile(`^(a|ba|da|k|z)?sh$|^(python|pypy|ruby|perl|php|node|nodejs|deno|bun|java|env)[0-9.]*$`)
+
+// scriptOf returns the script of a command that is a shell or an interpreter, and otherwise "". That is its first
+// argument that is not an option, such as a file, a module or the text after -c.
+func scriptOf(c *sup.ChildSpec) string {
+	command, _ := sup.ParseExecArgs(c.Args) // an invalid command does not start
+	if c.Behavior != sup.ExecBehavior || command.Image != "" || !interpreters.MatchString(path.Base(command.Command)) {
+		return ""
 	}
-	return programOf(c.Spec)
+	isOption := func(arg string) bool { return strings.HasPrefix(arg, "-") }
+	for _, arg := range command.Args {
+		if !isOption(arg) {
+			return arg
+		}
+	}
+	return ""
+}
+
+// runAlike reports whether two children run the same program. Behind an interpreter, that takes the same script, or IDs
+// that differ only in digits, since the members of one service often have their own names and ports in their scripts.
+func (s *State) runAlike(a, b *sup.ChildSpec) bool {
+	if programOf(a) != programOf(b) {
+		return false
+	}
+	return scriptOf(a) == scriptOf(b) || withoutDigits(a.ID) == withoutDigits(b.ID) || !s.has(feature.ScriptPrograms)
+}
+
+func withoutDigits(id sup.ChildID) string {
+	return strings.Join(strings.FieldsFunc(string(id), unicode.IsDigit), "")
+}
+
+// formerSpec is the spec that c had before the rollout in progress.
+func (c *Child) formerSpec() *sup.ChildSpec {
+	if c.Step != nil && c.Step.Previous != nil {
+		return c.Step.Previous.Old
+	}
+	return c.Spec
 }
 
 // mayHavePeers reports whether c is a lasting service with a named volume.
@@ -68,8 +103,8 @@ func (s *State) visitStatefulServices(sv *supervisor, visit func(*Child) bool) b
 }
 
 // arePeers reports whether two children with named volumes run the same program and share no volume.
-func arePeers(a, b *Child) bool {
-	if a.Key == b.Key || programOf(a.Spec) != programOf(b.Spec) && a.formerProgram() != b.formerProgram() {
+func (s *State) arePeers(a, b *Child) bool {
+	if a.Key == b.Key || !s.runAlike(a.Spec, b.Spec) && !s.runAlike(a.formerSpec(), b.formerSpec()) {
 		return false
 	}
 	others := volumeNames(b.Spec)
@@ -96,11 +131,11 @@ func (s *State) downPeer(c *Child, unresponsive *Unresponsive) *Child {
 		serves := s.serves(down) && (down.Node == c.Node || !unresponsive.has(down.Node))
 		// How many may be in their turns together is for max_parallel to say.
 		inPlannedTurn := down.inStep(stepActive) && !down.Step.beganOutOfService() && !s.unreachable(down)
-		if serves || inPlannedTurn || !arePeers(c, down) {
+		if serves || inPlannedTurn || !s.arePeers(c, down) {
 			continue
 		}
 		for third := range services {
-			if arePeers(third, c) && arePeers(third, down) && s.has(feature.SafeDeploys) {
+			if s.arePeers(third, c) && s.arePeers(third, down) && s.has(feature.SafeDeploys) {
 				return down
 			}
 		}
@@ -115,7 +150,7 @@ func (s *State) hasPeers(c *Child) bool {
 	}
 	peers := 0
 	for other := range s.statefulServices(s.supervisors.Get(TopLevel(c.Key.Supervisor))) {
-		if arePeers(c, other) {
+		if s.arePeers(c, other) {
 			peers++
 		}
 	}

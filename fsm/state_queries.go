@@ -90,8 +90,8 @@ func (s *State) lacksNode(c *Child) bool {
 	return false
 }
 
-// blockingChild returns the child that blocks an ordered start for lack of a node, or nil. A new manifest
-// may unblock it, so an apply does not queue behind it, unless the blocked operation is an apply
+// blockingChild returns the child that blocks an ordered start for lack of a node, or that is next in a looping group,
+// or nil. A new manifest may unblock it, so an apply does not queue behind it, unless the blocked operation is an apply
 // that a request still awaits.
 func (s *State) blockingChild(sv *supervisor) *Child {
 	op := sv.record.Op
@@ -104,7 +104,8 @@ func (s *State) blockingChild(sv *supervisor) *Child {
 		return nil
 	}
 	for c := range sv.children.All() {
-		if s.lacksNode(c) {
+		isNext := c.Wants || c.IsSupervisor() && c.Phase == Placed
+		if s.lacksNode(c) || isNext && sv.record.isLooping() {
 			return c
 		}
 	}

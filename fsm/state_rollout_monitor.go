@@ -7,9 +7,9 @@ import (
 
 // A new version often crashes only at its first requests. A rollout therefore keeps its steps until the
 // children that it replaced have run for update.monitor, so that such a crash still fails it (S54). The
-// next child's turn does not wait for that period.
+// next child's turn waits for that period only if it would stop the last proven copy (rollout_copies.go).
 
-// routeMonitor is the default of update.monitor for a child with a route.
+// routeMonitor is the default of update.monitor for a child with a route or a published port.
 const routeMonitor sup.Duration = 10e9
 
 // monitorTime returns how long c must run on the target version before its rollout succeeds.
@@ -18,7 +18,7 @@ func (s *State) monitorTime(c *Child) sup.Duration {
 	case !s.has(feature.MonitoredRollouts) || c.IsSupervisor() || c.Spec.IsJob():
 	case u != nil && u.Monitor != nil:
 		return *u.Monitor
-	case c.Spec.Route != nil:
+	case c.Spec.Route != nil, len(c.Spec.Publish) > 0 && s.has(feature.LastCopy):
 		return routeMonitor
 	}
 	return 0

@@ -25,9 +25,14 @@ type StartLimits struct {
 	Ready    sup.Duration // bounds the start
 	Longest  sup.Duration // if set, Ready excludes waits for a processor or a disk, and this includes them (S14b)
 	Listen   sup.Duration // if set, replaces Ready while the start waits only for its ports (mustListen)
-	Patience sup.Duration // if set, the timeout of clients that wait for that port; the start continues
+	Patience sup.Duration // if set, the timeout of clients that wait for the start, which continues
+	Errors   sup.Duration // if set, the start fails once its probe has answered with status 500 for this long
 	Report   sup.Duration // if set, the node reports the start's progress at this interval
 	Proven   bool         // the child has run with this spec, so it is not killed for being slow to listen
+
+	// ReadyFrom, if set, has the ports of which one must accept a connection before Ready begins. Listen applies until
+	// then. 0 stands for the command's PORT.
+	ReadyFrom []int
 }
 
 // StartLimits returns the limits of a child's current or next start. They are not stored in its spec,
@@ -50,7 +55,30 @@ func (s *State) StartLimits(c *Child) StartLimits {
 		// volume applies only to the wait for its port.
 		limits.Ready, limits.Listen = sup.DefaultInitTimeout, limits.Ready
 	}
+	if s.has(feature.OverdueStarts) && !c.Spec.HasInitTimeout() && !c.Spec.IsJob() && c.Schedule == nil {
+		limits.allowMigration(c)
+	}
 	return limits
+}
+
+// allowMigration adapts the limits of a command without init_timeout. A program that has yet to listen may be migrating
+// its database, so it is reported instead of being killed. One that listens shows whether it works.
+func (limits *StartLimits) allowMigration(c *Child) {
+	switch {
+	case c.Stateful:
+		limits.Patience = listenClientTimeout
+		if c.Spec.Route != nil && c.Swap != nil {
+			limits.Errors = sup.DefaultInitTimeout
+		}
+	case !limits.Proven && hasEntrance(c.Spec):
+		limits.Listen, limits.Patience = listenTimeout, listenClientTimeout
+		if c.Spec.Route != nil {
+			limits.ReadyFrom = []int{c.Spec.Route.Port}
+		}
+		for _, p := range c.Spec.Publish {
+			limits.ReadyFrom = append(limits.ReadyFrom, p.Port)
+		}
+	}
 }
 
 // mustListen reports whether the start of c lasts until it listens, on the port of its route or on AwaitedPorts.
@@ -115,10 +143,13 @@ func (c *Child) startProgress() *StartProgress {
 	return c.Readiness.Start
 }
 
-// isOverdue reports whether a start has waited for its port for longer than StartLimits.Patience.
+// isOverdue reports whether a start has taken longer than StartLimits.Patience.
 func (s *State) isOverdue(c *Child) bool {
 	p, limit := c.startProgress(), s.StartLimits(c).Patience
-	return p != nil && p.Port != 0 && limit > 0 && p.Elapsed >= limit
+	if p == nil || limit == 0 || p.Elapsed < limit {
+		return false
+	}
+	return p.Port != 0 || s.has(feature.OverdueStarts) && p.Left > sup.DefaultInitTimeout
 }
 
 // isProtected reports whether c may be migrating a database, so that neither a newer apply nor a drain may
@@ -197,3 +228,5 @@ func fitsLegacyTimeout(spec *sup.ChildSpec) bool {
 	isDefault := spec.InitTimeout == nil || *spec.InitTimeout == sup.DefaultInitTimeout
 	return isDefault && (command.Ready == nil || command.Ready.After < sup.DefaultInitTimeout)
 }
+
+func hasEntrance(spec *sup.ChildSpec) bool { return spec.Route != nil || len(spec.Publish) > 0 }

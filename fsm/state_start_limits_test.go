@@ -166,7 +166,7 @@ func TestS14bCoversTheRestartOfASupervisor(t *testing.T) {
 }
 
 func TestStartLimits(t *testing.T) {
-	const usual, patient, long = "30s 0s 0s", "30s 1h0m0s 2m0s", "1h0m0s 0s 0s" // Ready, Listen and Patience
+	const usual, patient, long = "30s 0s 0s", "30s 1h0m0s 2m0s", "1h0m0s 0s 2m0s" // Ready, Listen and Patience
 	for _, c := range []struct {
 		created                int // the cluster's version before its upgrade
 		settings               string
@@ -183,8 +183,8 @@ func TestStartLimits(t *testing.T) {
 		{6, withRoute + withVolume, long, long, long},
 		{5, withRoute, patient, patient, usual},
 		{5, withVolume, long, long, long},
-		{5, withRoute + withVolume, long, "30s 1h0m0s 0s", long},
-		{5, withRoute + withVolume + `, "init_timeout": "1h"`, long, long, long},
+		{5, withRoute + withVolume, long, patient, long},
+		{5, withRoute + withVolume + `, "init_timeout": "1h"`, "1h0m0s 0s 0s", "1h0m0s 0s 0s", "1h0m0s 0s 0s"},
 		{5, withRoute + withVolume + `, "ready": {"after": "40s"}`, long, long, long},
 	} {
 		w := newWorldOf(t, c.created)

@@ -3,7 +3,6 @@ package fsm
 import (
 	"cmp"
 	"fmt"
-	"iter"
 
 	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
@@ -14,23 +13,6 @@ const (
 	maxValueBytes   = 1 << 20
 	maxValueChanges = 1000
 )
-
-// levels yields a manifest and the manifests of all its sub-supervisors, with names and selectors.
-func levels(spec *sup.Spec) iter.Seq[*sup.Spec] {
-	return func(yield func(*sup.Spec) bool) {
-		for queue := []*sup.Spec{spec}; len(queue) > 0; queue = queue[1:] {
-			m := queue[0]
-			if !yield(m) {
-				return
-			}
-			for i := range m.Children {
-				if m.Children[i].Supervisor != nil {
-					queue = append(queue, subManifest(m.Name, m, &m.Children[i]))
-				}
-			}
-		}
-	}
-}
 
 // AddValues fills in the old and new values of the restarts among the result of Changes.
 func (s *State) AddValues(spec *sup.Spec, changes []sup.Change) {

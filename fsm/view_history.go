@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -23,17 +24,44 @@ func (s *State) History(n sup.Name) ([]sup.Revision, *sup.Problem) {
 			if at > 0 {
 				addRevisionValues(changes, t.Revisions[at-1].Spec, r.Spec)
 			}
-			var images []sup.Image
-			for _, source := range r.Spec.Images() {
-				images = append(images, source.Image)
-			}
 			list = append(list, sup.Revision{
 				Revision: r.Number, Time: time.Unix(0, r.Wall).UTC(), Children: r.Children,
-				Changes: changes, MoreChanges: r.More, Images: slices.Compact(images), By: r.By,
+				Changes: changes, MoreChanges: r.More, Images: imagesOf(r.Spec), By: r.By,
 			})
 		}
 	}
 	return list, nil
+}
+
+// Attempts returns the retained applies of a top-level supervisor that added no revision, oldest first.
+func (s *State) Attempts(n sup.Name) (list []sup.Attempt) {
+	if t := s.trees.Get(n); t != nil {
+		for _, a := range t.Attempts {
+			list = append(list, sup.Attempt{
+				Revision: a.Revision, Time: time.Unix(0, a.Wall).UTC(), By: a.By, Images: slices.Clone(a.Images),
+				Code: a.Code, Child: a.Child, Detail: a.Detail,
+			})
+		}
+	}
+	return list
+}
+
+// addDeployState says whether the last apply of a top-level supervisor has failed, and which revision undoes it. Both
+// follow from the tree, because a scale or a restart replaces the record of the rollout.
+func (s *State) addDeployState(info *sup.Info, rec *Supervisor, t *tree) {
+	isUnfinished := len(t.Attempted) > 0 || t.lastApplyFailed() || rec.Mixed
+	if r := rec.Rollout; r != nil && !s.has(feature.DerivedVersions) {
+		isUnfinished = isUnfinished || r.Kind == sup.RolloutApply && r.Status != sup.RolloutSucceeded
+	}
+	candidates := t.Revisions
+	if !isUnfinished { // only an apply that succeeds adds a revision
+		candidates = t.oldRevisions()
+	}
+	if len(candidates) > 0 {
+		info.RollbackRevision = candidates[len(candidates)-1].Number
+	}
+	isDeploying := rec.applying() && rec.rolling() && rec.Op.Scaled == nil || rec.starting() && t.startMode() != startResume
+	info.ApplyFailed = isUnfinished && !isDeploying && len(t.Revisions) > 0
 }
 
 // addRevisionValues fills in the old and new values of the children that differ between two packed

@@ -269,7 +269,7 @@ func queryHistory(state *fsm.State, q backend.Query) (backend.Answer, error) {
 		return backend.Answer{}, sup.InvalidSpec([]sup.FieldError{{Location: "revision", Message: "is required"}})
 	case q.Kind == backend.QueryHistory:
 		list, p := state.History(q.Supervisor)
-		return backend.Answer{Revisions: list}, orNil(p)
+		return backend.Answer{Revisions: list, Attempts: state.Attempts(q.Supervisor)}, orNil(p)
 	}
 	m, p := state.Export(q.Supervisor, *q.Revision)
 	if !m.Compose || feature.ExplicitProjects.In(state.Version()) { // until then, a project is applied without escapes

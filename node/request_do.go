@@ -48,7 +48,11 @@ func (n *Node) execute(ctx context.Context, cmd fsm.Command, key string, committ
 	req.By = reqctx.Requester(ctx)
 	cmd.Request = req
 	reply, err := n.submit(ctx, request.Envelope{Command: cmd, Committed: committed})
-	if before, ok := request.WithEarlierIntensity(cmd); ok && key != "" && n.mayBeRecorded(key, reply, err) {
+	for before := cmd; key != "" && n.mayBeRecorded(key, reply, err); {
+		var differs bool
+		if before, differs = request.WithEarlierIntensity(before); !differs {
+			break
+		}
 		if earlier, failed := request.Identify(before, key); failed == nil { // it gets the recorded outcome if it matches
 			req.Hash = earlier.Hash
 			reply, err = n.submit(ctx, request.Envelope{Command: before, Committed: committed})

@@ -78,6 +78,10 @@ func (s *Spec) implySpread(inherited *Selector) {
 
 // isApp reports whether a supervisor runs only commands, and is not meant to end with one of them.
 func (s *Spec) isApp() bool {
+	return s.hasOnlyCommands() && cmp.Or(s.AutoShutdown, NeverShutdown) == NeverShutdown
+}
+
+func (s *Spec) hasOnlyCommands() bool {
 	hasCommands := false
 	for _, c := range s.Workers("", AllWorkers) {
 		if !c.isCommand() {
@@ -85,7 +89,7 @@ func (s *Spec) isApp() bool {
 		}
 		hasCommands = true
 	}
-	return hasCommands && cmp.Or(s.AutoShutdown, NeverShutdown) == NeverShutdown
+	return hasCommands
 }
 
 // OwnSelector returns the selector that applies to the child in place of its supervisor's, or nil.

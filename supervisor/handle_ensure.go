@@ -87,7 +87,10 @@ func (h *Handle) isNewManifest(ctx context.Context, o Options) bool {
 			return NetworkHost
 		})
 	}
-	earlier := withEarlierDefaults(o)
+	// Before format 13, a sub-supervisor without a restart intensity gave up.
+	stopping := o.withNestedIntensity(&DefaultIntensity)
+	earliest := withEarlierDefaults(stopping)
+	earlier, _ := withDefaultNetworks(stopping).Prepared()
 	o, invalid := withDefaultNetworks(o).Prepared()
 	revisions, err := h.History(ctx)
 	if err != nil || len(invalid) > 0 {
@@ -98,7 +101,8 @@ func (h *Handle) isNewManifest(ctx context.Context, o Options) bool {
 		if err != nil {
 			return false
 		}
-		if recorded, _ := withDefaultNetworks(export.Manifest).Prepared(); recorded.Matches(o) || recorded.Matches(earlier) {
+		recorded, _ := withDefaultNetworks(export.Manifest).Prepared()
+		if slices.ContainsFunc([]Spec{o, earlier, earliest}, recorded.Matches) {
 			return false
 		}
 	}

@@ -19,6 +19,18 @@ type Revision struct {
 	By          string    `json:"by,omitempty" doc:"Name of the token that applied it." since:"5"`
 }
 
+// Attempt is an apply or a rollback that added no revision. Either it failed, or it restored the last revision after
+// a failure.
+type Attempt struct {
+	Revision uint64    `json:"revision" doc:"The last revision at that time."`
+	Time     time.Time `json:"time" doc:"When the apply ended."`
+	By       string    `json:"by,omitempty" doc:"Name of the token that applied it."`
+	Images   []Image   `json:"images,omitempty" doc:"Up to 4 container images of its manifest, with their digests."`
+	Code     Code      `json:"code,omitempty" doc:"Why it failed. Omitted if it restored the revision."`
+	Child    Name      `json:"child,omitempty" doc:"Path of the child at which it failed."`
+	Detail   string    `json:"detail,omitempty" output:"none" doc:"Explains the failure, unless that would quote a program's output."`
+}
+
 // Export is a manifest read back from the cluster.
 type Export struct {
 	Manifest Spec

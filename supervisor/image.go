@@ -60,6 +60,29 @@ func (i Image) Short() string {
 	return name + Digest(DigestPrefix+hex).Short()
 }
 
+// ImageOverride records that a deploy has replaced an image of a manifest. Later applies keep the replacement while
+// their manifests name the same image.
+type ImageOverride struct {
+	Written Image `json:"written" doc:"The image in the file." cbor:"1,keyasint"`
+	Image   Image `json:"image" doc:"The image that replaces it." cbor:"2,keyasint"`
+}
+
+// maxImageOverrides bounds Spec.ImageOverrides.
+const maxImageOverrides = 100
+
+func (v *validator) imageOverrides(at string, overrides []ImageOverride) {
+	if len(overrides) > maxImageOverrides {
+		v.add(at+"image_overrides", "must have at most %d entries", maxImageOverrides)
+		return
+	}
+	for _, o := range overrides {
+		written, _, _ := o.Written.Split()
+		if repository, _, _ := o.Image.Split(); repository == "" || repository != written {
+			v.add(at+"image_overrides", "%q and %q must be images of one repository", o.Written, o.Image)
+		}
+	}
+}
+
 // ImageSource is an image together with the secret that gives access to it.
 type ImageSource struct {
 	Image      Image  `json:"image"`

@@ -18,7 +18,7 @@ type Update struct {
 	MaxParallel    *int     `json:"max_parallel,omitempty" doc:"Maximum number of replicas replaced at the same time. Default: a quarter of count, from 1 to 256." cbor:"1,keyasint,omitempty"`
 	MinHealthyTime Duration `json:"min_healthy_time,omitempty" doc:"Time that a replica must have been ready before it counts as available. Default: 0s." cbor:"2,keyasint,omitempty"`
 
-	Monitor *Duration `json:"monitor,omitempty" doc:"Time for which each replaced child must run before the rollout succeeds. The next replacement does not wait for it. Default: 10s with a route, and otherwise 0s." cbor:"660,keyasint,omitempty" since:"6"`
+	Monitor *Duration `json:"monitor,omitempty" doc:"Time for which each replaced child must run before the rollout succeeds. Only the last old copy waits for it. Default: 10s with a route or published port, and otherwise 0s." cbor:"660,keyasint,omitempty" since:"6"`
 }
 
 // Parallel returns the effective max_parallel for a set of the given size. u may be nil.

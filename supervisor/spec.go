@@ -130,7 +130,7 @@ type ChildSpec struct {
 	Restart         Restart           `json:"restart,omitempty" enum:"permanent,transient,temporary" doc:"Restart type: permanent (the default) restarts after any exit, transient only after a failure, temporary never." cbor:"4,keyasint,omitempty" sub:"true"`
 	Selector        *Selector         `json:"selector,omitempty" doc:"Node selector. Default: the supervisor's selector." cbor:"5,keyasint,omitempty"`
 	ShutdownTimeout *Duration         `json:"shutdown_timeout,omitempty" doc:"Time allowed for a graceful stop before the child is killed. Default: 30s for a command, 1m with a named volume, or 5s for a Go behavior." cbor:"6,keyasint,omitempty"`
-	InitTimeout     *Duration         `json:"init_timeout,omitempty" doc:"Time allowed for the child to start. Default: 30s, or 1h for a job, with a named volume, or while a new version has yet to listen for its route." cbor:"7,keyasint,omitempty"`
+	InitTimeout     *Duration         `json:"init_timeout,omitempty" doc:"Time allowed for the child to start. Default: 30s, or 1h for a job, with a named volume, or while a new version has yet to listen on its routed or published port." cbor:"7,keyasint,omitempty"`
 	Significant     bool              `json:"significant,omitempty" doc:"Whether the child's exit counts towards the supervisor's auto_shutdown." cbor:"8,keyasint,omitempty" sub:"true"`
 	Backoff         *Backoff          `json:"backoff,omitempty" doc:"Delay before restarting after a crash. Default: restart immediately." cbor:"9,keyasint,omitempty"`
 	MaxRetries      *int              `json:"max_retries,omitempty" doc:"Number of consecutive restarts after which a transient child that fails again stays down. Requires backoff and one_for_one. Default: unlimited." cbor:"730,keyasint,omitempty" since:"6" change:"set"`
@@ -175,7 +175,7 @@ type Spec struct {
 	Name          Name         `json:"name,omitempty" doc:"Supervisor name, unique in the cluster. Generated if omitted at start." cbor:"1,keyasint,omitempty" change:"-"`
 	Strategy      Strategy     `json:"strategy,omitempty" enum:"one_for_one,one_for_all,rest_for_one,simple_one_for_one" doc:"Restart strategy. Default: one_for_one." cbor:"2,keyasint,omitempty" change:"-"`
 	Selector      *Selector    `json:"selector,omitempty" doc:"Node selector for the children. Default: spread for the replicas of a command, and otherwise local_first, which in an app with a named volume prefers the node that was least loaded at its creation." cbor:"3,keyasint,omitempty"`
-	Intensity     *Intensity   `json:"restart_intensity,omitempty" doc:"Limit on the rate of restarts. Default: 3 within 5s; a top-level supervisor of commands without auto_shutdown then waits, and any other stops." cbor:"4,keyasint,omitempty"`
+	Intensity     *Intensity   `json:"restart_intensity,omitempty" doc:"Limit on the rate of restarts. Default: 3 within 5s; a top-level supervisor of commands without auto_shutdown then waits, as do the sub-supervisors of an app of commands that waits. Any other stops." cbor:"4,keyasint,omitempty"`
 	StopOrder     StopOrder    `json:"stop_order,omitempty" enum:"reverse,together" doc:"Order in which children stop: reverse (the default) stops one at a time in reverse start order; together stops them concurrently." cbor:"13,keyasint,omitempty" since:"2"`
 	AutoShutdown  AutoShutdown `json:"auto_shutdown,omitempty" enum:"never,any_significant,all_significant" doc:"When the exit of significant children stops the supervisor. Default: never." cbor:"5,keyasint,omitempty"`
 	Children      []ChildSpec  `json:"children,omitempty" doc:"Child specs, in start order." cbor:"6,keyasint,omitempty" change:"-"`
@@ -187,9 +187,12 @@ type Spec struct {
 	Backups map[ChildID]BackupPolicy `json:"backups,omitempty" doc:"How and how often each named volume is backed up, by its name. Default: daily, with the method pause." cbor:"680,keyasint,omitempty" since:"6"`
 	Origin  *Origin                  `json:"origin,omitempty" doc:"Set by supnode apply: where the files of the app are kept." cbor:"1530,keyasint,omitempty" since:"12,optional" change:"-"`
 
+	ImageOverrides []ImageOverride `json:"image_overrides,omitempty" doc:"Set by supnode apply --image: the images that have replaced those in the file." cbor:"1690,keyasint,omitempty" since:"13,optional" change:"-"`
+
 	// LacksSelector is set by WithDefaults for an app with a named volume. The leader then chooses the node on
 	// which a new app starts, and clears the field.
 	LacksSelector bool `json:"-" cbor:"1710,keyasint,omitempty" since:"13,optional" change:"-"`
+
 	// EmptySets holds the children with count 0. Prepared sets it. The cluster also keeps the
 	// declarations of a running supervisor's per-node sets here.
 	EmptySets []EmptySet `json:"-" cbor:"100,keyasint,omitempty" since:"3,optional" change:"-"`

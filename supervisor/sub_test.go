@@ -119,3 +119,30 @@ func TestDefaultsInTree(t *testing.T) {
 		t.Errorf(`Warnings() for a nested significant child = %q, want one that names "db/d1"`, w)
 	}
 }
+
+func TestSubSupervisorsOfAWaitingAppWait(t *testing.T) {
+	const worker, actor = `{"id": "w", "command": "/w"}`, `{"id": "a", "behavior": "a"}`
+	for _, c := range []struct {
+		top, sub, child string
+		waits           bool
+	}{
+		{"", "", worker, true},
+		{`"restart_intensity": {"max_restarts": 9, "exceeded": "wait"},`, "", worker, true},
+		{`"restart_intensity": {"max_restarts": 9},`, "", worker, false},
+		{"", `"restart_intensity": {"max_restarts": 9},`, worker, false},
+		{`"restart_intensity": {"exceeded": "wait"},`, "", actor, false},
+	} {
+		text := fmt.Sprintf(`{"name": "app", %s "children": [{"id": "sub", "supervisor": {%s "children": [%s]}}]}`, c.top, c.sub, c.child)
+		var s Spec
+		if err := json.Unmarshal([]byte(text), &s); err != nil {
+			t.Fatal(err)
+		}
+		s, wrong := s.Prepared()
+		if wrong != nil {
+			t.Fatalf("%s: %v", text, wrong)
+		}
+		if got := s.Children[0].Supervisor.Intensity.Waits(); got != c.waits {
+			t.Errorf("%s: the sub-supervisor waits: %t, want %t", text, got, c.waits)
+		}
+	}
+}

@@ -292,7 +292,7 @@ var (
 	})
 	Rollout = declare(Kind{
 		Name: "rollout", Severity: Warning, Title: "The rollout of SUBJECT is incomplete",
-		Meaning: "A rollout cannot continue, or has ended after it changed only some children, or the first apply of an app has failed.",
+		Meaning: "A rollout cannot continue, or the last apply of an app has failed or was cancelled.",
 		Remedy:  "bring back the node for which it waits, apply a manifest or roll back", OwnRemedy: true,
 	})
 	NoBackend = declare(Kind{

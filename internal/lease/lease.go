@@ -210,6 +210,11 @@ type Spawn struct {
 	ListenPorts []int `cbor:"1550,keyasint,omitempty" since:"12,optional"`
 	// ListenTimeout, in ns, replaces a shorter InitTimeout while the start waits only for one of them.
 	ListenTimeout int64 `cbor:"1551,keyasint,omitempty" since:"12,optional"`
+	// ReadyFrom delays InitTimeout until one of these ports has accepted a connection. 0 is the command's PORT.
+	// ListenTimeout applies until then.
+	ReadyFrom []int `cbor:"1690,keyasint,omitempty" since:"13,optional"`
+	// ErrorTimeout, in ns, ends a start whose HTTP probe has answered with status 500 for that long.
+	ErrorTimeout int64 `cbor:"1691,keyasint,omitempty" since:"13,optional"`
 }
 
 // Route is what the node that runs a command knows about its route.

@@ -13,7 +13,7 @@ var searchedStages = map[string]struct {
 	markers []string       // the names in package machine that depend on the stage's tag
 	whole   *regexp.Regexp // the packages that get the tag without a search
 }{
-	"extended": {[]string{"SkipUnlessRelease", "Release"}, regexp.MustCompile(`^((fsm|node/internal/sim)(/.*)?|test/(model|upgrade|deploys))$`)},
+	"extended": {[]string{"SkipUnlessRelease", "Release"}, regexp.MustCompile(`^((fsm|node/internal/sim)(/.*)?|test/(model|promises|upgrade|deploys))$`)},
 	"timing":   {[]string{"SkipUnlessTiming", "Timing", "Bound"}, regexp.MustCompile(`^test/(jepsen-lite|network)$`)},
 }
 

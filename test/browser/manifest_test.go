@@ -3,11 +3,13 @@
 package browser
 
 import (
+	"encoding/json"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -113,6 +115,38 @@ func TestScaleAndCancelRollout(t *testing.T) {
 	b.press("Discard changes")
 	b.sees(".rollout", "Rollout cancelled")
 	b.sees(".status-line", "3/3 ready")
+}
+
+func TestOpenDialogCannotCancelALaterRollout(t *testing.T) {
+	t.Parallel()
+	c := startNodes(t, 1)
+	manifest := func(fields string) string {
+		return `{"name": "app", "children": [{"id": "web", "count": 2, "command": "/bin/sleep", "args": ["1000"]` + fields + `}]}`
+	}
+	c.ask("POST", "/v1/supervisors", manifest(""))
+	b := open(t, c.page("n1")+"#/supervisor/app")
+	var applies sync.WaitGroup
+	defer applies.Wait()
+	beginHangingApply := func() {
+		body := json.RawMessage(manifest(`, "ready": {"notify": true}, "init_timeout": "1h"`))
+		applies.Go(func() { _, _ = c.API.Do(t.Context(), "PUT", "/v1/supervisors/app", nil, body, nil, "") }) // it is cancelled
+		b.sees(".rollout", "Replacing web.")
+	}
+	cancelApply := func() {
+		c.ask("POST", "/v1/supervisors/app/cancel", "")
+		b.sees(".rollout", "Rollout cancelled")
+	}
+	beginHangingApply()
+	b.press("Cancel rollout")
+	cancelApply()
+	beginHangingApply()
+	b.press("Cancel rollout")
+	b.sees("dialog", "nothing was cancelled")
+	b.sees(".rollout", "Replacing web.")
+	cancelApply()
+
+	c.ask("POST", "/v1/supervisors/app/restart", "{}")
+	b.sees(".rollout", "Last deploy failed")
 }
 
 func TestFailedWriteIsRetriedOnlyOnRequest(t *testing.T) {

@@ -57,7 +57,7 @@ func Bound(tight, generous time.Duration) time.Duration {
 }
 
 // FirstSeed returns the seed at which a random search begins: SUPNODE_TEST_SEED, or 1 if that is not
-// set. `.ci/run release` sets a new one for each run, and prints it.
+// set. A release must pass with 1; other seeds search for new faults.
 func FirstSeed() uint64 {
 	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("SUPNODE_TEST_SEED"), "1"), 10, 64)
 	if err != nil {

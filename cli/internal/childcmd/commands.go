@@ -1,5 +1,5 @@
 // Package childcmd implements the commands that inspect, control and reach existing children:
-// children, names, ps, top, events and forward.
+// children, names, ps, top, events, forward and wait.
 package childcmd
 
 import (
@@ -13,7 +13,7 @@ type command struct{ *session.Session }
 // Commands returns the top-level commands of this package.
 func Commands(s *session.Session) []*cobra.Command {
 	c := &command{s}
-	return []*cobra.Command{c.children(), c.names(), c.ps(), c.top(), c.events(), c.forward()}
+	return []*cobra.Command{c.children(), c.names(), c.ps(), c.top(), c.events(), c.forward(), c.waitReady()}
 }
 
 // Children returns another instance of the children group, from which to build shortcuts.

@@ -1,12 +1,14 @@
 package clustercmd
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,6 +17,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/api/httpclient"
 	"github.com/supnode/supnode/internal/format"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -51,19 +54,37 @@ func (c *command) clusterUpgrade() *cobra.Command {
 		Use: "upgrade", Short: "Finalize a cluster upgrade",
 		Long: "Enable the features of a new version after installing it on every node. Until this command\n" +
 			"runs, any node can be downgraded. Afterwards, nodes running the previous version can no\n" +
-			"longer join. This cannot be undone.",
+			"longer join. This cannot be undone. If an app is starting, the command waits for it for two minutes.",
 		Args: session.Takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			upgrade := httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "cluster", "upgrade"}}
 			if expandSecrets {
 				upgrade.Query = url.Values{"expand_secrets": {"true"}}
 			}
-			return c.Show(cmd.Context(), upgrade, session.Decoded(c.printUpgrade))
+			return c.finalize(cmd.Context(), upgrade)
 		},
 	}
 	cmd.Flags().BoolVar(&expandSecrets, "expand-secrets", false,
 		"accept that ${NAME} in a stored env is replaced by the child's secret of that name")
 	return cmd
+}
+
+// startPatience is how long an upgrade waits for apps that are starting. A start is overdue after the same time.
+const startPatience = 2 * time.Minute
+
+// finalize repeats the request for an upgrade while the leader refuses it because an app is starting.
+func (c *command) finalize(ctx context.Context, upgrade httpclient.Request) error {
+	deadline, isFirst := time.Now().Add(startPatience), true
+	for {
+		err := c.Show(ctx, upgrade, session.Decoded(c.printUpgrade))
+		if !session.FailedWith(err, supervisor.CodeBusy) || time.Now().After(deadline) || !poll.Sleep(ctx, time.Second) {
+			return err
+		}
+		if isFirst {
+			fmt.Fprintf(c.Err, "supnode: %s; waiting\n", err)
+		}
+		isFirst = false
+	}
 }
 
 func (c *command) printUpgrade(i supervisor.ClusterInfo) error {

@@ -30,7 +30,7 @@ func TestCheckTakeover(t *testing.T) {
 		`"handover": 12, "guardian": 10, "fixed": {"node.name": "n1", "exec.uploads": ""}`: "",
 		`"handover": 12`:                                    "",
 		`"handover": 99`:                                    "running node is incompatible",
-		`"handover": 11, "guardian": 11`:                     "upgrade all nodes to 0.13 first",
+		`"handover": 11, "guardian": 11`:                    "upgrade all nodes to 0.13 first",
 		`"handover": 12, "guardian": 9`:                     "restart the service instead",
 		`"handover": 12, "fixed": {"node.name": "n2"}`:      `node.name has changed from "n2" to "n1"`,
 		`"handover": 12, "fixed": {"exec.uploads": "/old"}`: "exec.uploads has changed",

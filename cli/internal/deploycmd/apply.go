@@ -54,6 +54,8 @@ type applied struct {
 	pull          bool
 	newVolumes    bool
 	allowDataLoss bool
+	overrides     []supervisor.ImageOverride // from --image
+	fallback      *rollout.Fallback          // from --rollback
 }
 
 // changeList also keeps the node's JSON, which can have fields that this program does not know.
@@ -74,6 +76,7 @@ func (c *command) apply() *cobra.Command {
 	var watch time.Duration
 	var config, ifMatch string
 	var images []string
+	var rollback rollbackFlags
 	cmd := &cobra.Command{
 		Use:   "apply FILE…",
 		Short: "Create or update supervisors from manifests or Compose files",
@@ -109,7 +112,12 @@ func (c *command) apply() *cobra.Command {
 				}
 				files[0].ifMatch = ifMatch
 			}
+			fallback, err := rollback.fallback(cmd, watch)
+			if err != nil {
+				return err
+			}
 			for i := range files {
+				files[i].fallback = fallback
 				files[i].keepImages, files[i].newVolumes = keepImages, newVolumes
 				files[i].pull, files[i].allowDataLoss = pull, allowDataLoss
 				if p := files[i].project; p != nil {
@@ -122,10 +130,11 @@ func (c *command) apply() *cobra.Command {
 	rollout.AddWatchFlag(cmd, &watch)
 	addForceFlag(cmd, &force)
 	addDataLossFlag(cmd, &allowDataLoss)
+	rollback.add(cmd)
 	cmd.Flags().StringVar(&config, "config", "", "also apply the supervisors in this node config file")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	cmd.Flags().StringArrayVar(&images, "image", nil,
-		"use this `REPOSITORY:TAG` for every child with an image from that repository; repeatable")
+		"use this `REPOSITORY:TAG` for every child with an image from that repository, until the file names another tag; repeatable")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the differences without applying them")
 	cmd.Flags().BoolVar(&keepImages, "keep-images", false,
 		"keep the recorded digests of unchanged image tags instead of asking the registry")
@@ -203,39 +212,54 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 			}
 		}
 	}
-	deploys := make([]*rollout.Deploy, len(files))
+	var unjudged []*rollout.Deploy
 	for i := range files {
-		deploys[i] = &rollout.Deploy{Supervisor: supervisor.Name(files[i].Supervisor), IsApply: true}
-		deploys[i].Plan(ctx, c.Session, files[i].Changes.list)
-		told := files[i].Warnings
-		files[i].force = force
-		stopDistribution := upload.ShowDistribution(ctx, c.Session, files[i].sources)
-		stopPulls := upload.ShowPulls(ctx, c.Session, files[i].manifest.body())
-		watched, stopWatching := c.watchHealth(ctx, &files[i])
-		err := deploys[i].Await(watched, c.Session, func(ctx context.Context) error {
-			return files[i].ask(ctx, cl, false)
-		})
-		if cause, unhealthy := errors.AsType[unhealthyError](context.Cause(watched)); unhealthy && err != nil {
-			err = c.explainUnhealthy(ctx, &files[i], cause)
-		}
-		stopWatching()
-		stopPulls()
-		stopDistribution()
+		deploy := &rollout.Deploy{Supervisor: supervisor.Name(files[i].Supervisor), IsApply: true}
+		deploy.Plan(ctx, c.Session, files[i].Changes.list)
+		fallback, err := files[i].prepareFallback(ctx, c.Session, deploy)
 		if err != nil {
 			return c.stoppedAt(files, i, err)
 		}
-		deploys[i].Changes = files[i].Changes.list
-		c.warn(&files[i], told)
-		if !c.JSON() {
-			fmt.Fprintf(c.Out, "%s: applied %s%s\n",
-				files[i].Supervisor, files[i].File, describe.When(len(files[i].Warnings) > 0, " with warnings"))
+		files[i].force = force
+		err = c.deploy(ctx, cl, &files[i], deploy)
+		if fallback != nil {
+			err = fallback.Conclude(ctx, c.Session, err)
+		} else {
+			unjudged = append(unjudged, deploy)
 		}
-		rollout.PrintURLs(ctx, c.Session, files[i].Supervisor, files[i].manifest.body())
+		if err != nil {
+			return c.stoppedAt(files, i, err)
+		}
 	}
 	if err := c.reportResults(files); err != nil {
 		return err
 	}
-	return rollout.Judge(ctx, c.Session, watch, deploys...)
+	return rollout.Judge(ctx, c.Session, watch, unjudged...)
+}
+
+// deploy applies a file that has been previewed, and prints the result.
+func (c *command) deploy(ctx context.Context, cl *httpclient.Client, f *applied, deploy *rollout.Deploy) error {
+	told := f.Warnings
+	stopDistribution := upload.ShowDistribution(ctx, c.Session, f.sources)
+	stopPulls := upload.ShowPulls(ctx, c.Session, f.manifest.body())
+	watched, stopWatching := c.watchHealth(ctx, f)
+	err := deploy.Await(watched, c.Session, func(ctx context.Context) error { return f.ask(ctx, cl, false) })
+	if cause, unhealthy := errors.AsType[unhealthyError](context.Cause(watched)); unhealthy && err != nil {
+		err = c.explainUnhealthy(ctx, f, cause)
+	}
+	stopWatching()
+	stopPulls()
+	stopDistribution()
+	if err != nil {
+		return err
+	}
+	deploy.Changes = f.Changes.list
+	c.warn(f, told)
+	if !c.JSON() {
+		fmt.Fprintf(c.Out, "%s: applied %s%s\n", f.Supervisor, f.File, describe.When(len(f.Warnings) > 0, " with warnings"))
+	}
+	rollout.PrintURLs(ctx, c.Session, f.Supervisor, f.manifest.body())
+	return nil
 }
 
 // refusals returns the preflight failures. If there is one, no file is applied.
@@ -371,6 +395,9 @@ func (f *applied) ask(ctx context.Context, cl *httpclient.Client, dryRun bool) (
 		if body, err = f.pinnedBody(); err != nil {
 			return err
 		}
+	}
+	if body, err = f.withOverrides(body); err != nil {
+		return err
 	}
 	query := switches(map[string]bool{
 		"dry_run": dryRun, "new_volumes": f.newVolumes, "keep_images": f.keepImages,

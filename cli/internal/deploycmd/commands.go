@@ -1,5 +1,5 @@
 // Package deploycmd implements the commands that change whole supervisors: apply, validate, convert,
-// schema, sup, scale and wait.
+// schema, sup and scale.
 package deploycmd
 
 import (
@@ -21,7 +21,7 @@ type command struct {
 // Commands returns the top-level commands of this package.
 func Commands(s *session.Session) []*cobra.Command {
 	c := &command{Session: s}
-	return []*cobra.Command{c.apply(), c.validate(), c.convert(), c.schema(), c.sup(), c.scale(), c.waitReady()}
+	return []*cobra.Command{c.apply(), c.validate(), c.convert(), c.schema(), c.sup(), c.scale()}
 }
 
 // Sup returns another instance of the sup group, from which to build shortcuts.

@@ -42,10 +42,10 @@ func (c *command) preview(ctx context.Context, cl *httpclient.Client, f *applied
 		defer upload.ShowPulls(ctx, c.Session, f.manifest.body())()
 		plain := f.manifest.body()
 		f.manifest.part = c.origin.AddTo(plain, f.File)
-		if err := f.ask(ctx, cl, true); !isTooOld(err) || bytes.Equal(plain, f.manifest.part) {
+		if err := f.ask(ctx, cl, true); !isTooOld(err) || bytes.Equal(plain, f.manifest.part) && f.overrides == nil {
 			return err
 		}
-		f.manifest.part = plain
+		f.manifest.part, f.overrides = plain, nil // the node has yet to be upgraded, and cannot record them
 		return f.ask(ctx, cl, true)
 	}
 	if !c.JSON() {

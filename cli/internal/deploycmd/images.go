@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/supnode/supnode/cli/internal/describe"
@@ -20,14 +21,18 @@ func setImage(files []applied, image string) (err error) {
 	}
 	found := false
 	for i, f := range files {
+		if slices.ContainsFunc(f.overrides, func(o supervisor.ImageOverride) bool { return isFrom(o.Image, repository) }) {
+			return session.Usagef("--image %s: another --image already names %s", image, repository)
+		}
 		if f.project != nil {
 			return session.Usagef("--image does not apply to Compose files; write the tag in %s as ${TAG}, and set that variable", f.File)
 		}
 		files[i].manifest.part, err = upload.EditCommands(f.manifest.body(), func(command map[string]json.RawMessage) (err error) {
 			var old supervisor.Image
 			_ = json.Unmarshal(command["image"], &old) // the cluster rejects an invalid image
-			if own, _, _ := old.Split(); own == repository {
+			if isFrom(old, repository) {
 				found = true
+				files[i].noteOverride(old, supervisor.Image(image))
 				command["image"], err = json.Marshal(image)
 			}
 			return err
@@ -40,6 +45,33 @@ func setImage(files []applied, image string) (err error) {
 		return session.Usagef("--image %s: no child has an image from %s; the flag changes only the tag or digest", image, repository)
 	}
 	return nil
+}
+
+func isFrom(image supervisor.Image, repository string) bool {
+	own, _, _ := image.Split()
+	return own == repository
+}
+
+// noteOverride records that --image has replaced an image of the file.
+func (f *applied) noteOverride(old, image supervisor.Image) {
+	if !slices.ContainsFunc(f.overrides, func(o supervisor.ImageOverride) bool { return o.Written == old }) {
+		f.overrides = append(f.overrides, supervisor.ImageOverride{Written: old, Image: image})
+	}
+}
+
+// withOverrides adds the replaced images to the body of a request, so that later applies keep them.
+func (f *applied) withOverrides(body []byte) (_ []byte, err error) {
+	if len(f.overrides) == 0 {
+		return body, nil
+	}
+	var fields map[string]json.RawMessage
+	if err := json.Unmarshal(body, &fields); err != nil {
+		return nil, err
+	}
+	if fields["image_overrides"], err = json.Marshal(f.overrides); err != nil {
+		return nil, err
+	}
+	return json.Marshal(fields)
 }
 
 // pinnedBody returns the manifest with the digests that its dry run has found. The apply then deploys the images

@@ -74,6 +74,10 @@ func RolloutTrouble(s supervisor.Info) string {
 	case r.Status == supervisor.RolloutFailed, r.Status == supervisor.RolloutCancelled && r.Kind == supervisor.RolloutApply:
 		notes = append(notes, fmt.Sprintf("%s %s", r.Kind, r.Status))
 	}
+	showsFailedApply := s.Rollout != nil && s.Rollout.Kind == supervisor.RolloutApply && len(notes) > 0
+	if s.ApplyFailed && s.Status != supervisor.StatusStopped && !showsFailedApply { // a scale or restart has replaced its rollout
+		notes = append(notes, "apply failed")
+	}
 	if s.MixedVersions {
 		notes = append(notes, "mixed versions")
 	}

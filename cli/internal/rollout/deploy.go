@@ -26,6 +26,11 @@ type Deploy struct {
 	plan    []supervisor.Change // from its dry run
 	before  supervisor.Info     // just before the request, if it has a plan
 	starts  startWatch
+
+	// These serve a Fallback.
+	routed       []supervisor.Key    // the children and sets with a route
+	overdueLimit supervisor.Duration // the time that their starts may take
+	abandoned    uint64              // the rollout in which one has exceeded it
 }
 
 // lookTimeout bounds a read that only refines the outcome of a request.
@@ -101,7 +106,7 @@ func (d *Deploy) overdue(s supervisor.Info, w supervisor.Wait) error {
 	if start := d.starts.firstOverdue(s); start != nil && w.Queued {
 		return blockedBy(s, *start)
 	}
-	return d.starts.overdue(s)
+	return d.judgeOverdue(s, d.starts.overdue(s))
 }
 
 // blockedBy returns the error of a request that stays queued behind an overdue start.

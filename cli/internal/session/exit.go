@@ -42,6 +42,9 @@ func MarkPending(sup string, err error) error {
 	return err
 }
 
+// IsPending reports whether err means that a request may still succeed.
+func IsPending(err error) bool { return exitStatus(err) == ExitPending }
+
 // usageError is a mistake on the command line.
 type usageError struct{ err error }
 

@@ -28,6 +28,8 @@ var (
 	Of func(node any) Node
 	// PrepareRecovery reads a data directory or a backup, and plans a new cluster from it.
 	PrepareRecovery func(context.Context, RecoveryOptions) (Recovery, error)
+	// AdmitOffline runs the checks of the leader against a state, for simulations.
+	AdmitOffline func(*fsm.State, fsm.Command) (fsm.Command, *sup.Problem)
 	// Sweep kills the processes that exited nodes have left on this host.
 	Sweep func(context.Context) (killed int, err error)
 	// LogStart returns the position at which the output of an incarnation begins.

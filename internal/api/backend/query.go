@@ -141,6 +141,7 @@ type Answer struct {
 
 	Schedules []sup.ScheduleInfo `json:"schedules,omitempty" since:"3"` // for QuerySchedules
 	Revisions []sup.Revision     `json:"revisions,omitempty" since:"3"` // for QueryHistory
+	Attempts  []sup.Attempt      `json:"attempts,omitempty" since:"13"` // for QueryHistory
 	Secrets   []sup.SecretInfo   `json:"secrets,omitempty" since:"4"`   // for QuerySecrets
 	Alarms    []sup.AlarmInfo    `json:"alarms,omitempty" since:"5"`    // for AlarmsQuery
 	Manifest  *sup.Spec          `json:"manifest,omitempty" since:"3"`  // for QueryManifest, with replicas expanded
@@ -162,7 +163,8 @@ func (a *Answer) Export() (sup.Export, error) {
 		m = m.WithoutVolumeDefaults()
 	}
 	m = a.AsRequest(m)
-	m.Origin = nil // it belongs to the files, not to their export
+	m.ImageOverrides = nil // the export names the deployed images
+	m.Origin = nil         // it belongs to the files, not to their export
 	return sup.Export{Manifest: m.Resolved(), ETag: a.ETag}, nil
 }
 

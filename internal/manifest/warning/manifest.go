@@ -26,7 +26,7 @@ func Of(written, prepared *sup.Spec, now time.Time) []Warning {
 // manifest for an earlier release can get it.
 func Strict(written, prepared *sup.Spec, now time.Time) []Warning {
 	references, _ := argSecretWarnings(prepared)
-	return List(Setting, slices.Concat(prepared.WarningsAt(now), intensityWarnings(prepared.Name, written, prepared.Intensity),
+	return List(Setting, slices.Concat(prepared.WarningsAt(now), intensityWarnings(written, prepared),
 		probeWarnings(prepared.Name, written), backupWarnings(prepared), references)...)
 }
 
@@ -41,11 +41,12 @@ func eachSupervisor(name sup.Name, spec *sup.Spec, visit func(sup.Name, *sup.Spe
 }
 
 // intensityWarnings names the supervisors in which one crashing command would stop other children,
-// without the manifest having asked for that. spec is as it was written, without defaults, and top is
-// the intensity that it gets.
-func intensityWarnings(name sup.Name, spec *sup.Spec, top *sup.Intensity) (warnings []string) {
-	eachSupervisor(name, spec, func(name sup.Name, s *sup.Spec) {
-		if s == spec && top != nil && top.Waits() {
+// without the manifest having asked for that. written has no defaults, and prepared has them.
+func intensityWarnings(written, prepared *sup.Spec) (warnings []string) {
+	waits := map[sup.Name]bool{}
+	eachSupervisor(prepared.Name, new(written.WithDefaults()), func(name sup.Name, s *sup.Spec) { waits[name] = s.Intensity.Waits() })
+	eachSupervisor(prepared.Name, written, func(name sup.Name, s *sup.Spec) {
+		if waits[name] {
 			return
 		}
 		if d := sup.DefaultIntensity; s.Intensity == nil && NeedsIntensity(s) && len(warnings) < maxWarningsOfKind {

@@ -42,8 +42,8 @@ func slowStarts(state *fsm.State) (found []service.Problem) {
 	return found
 }
 
-// incompleteRollouts omits a rollout that has failed without changing a child, because its request has said so and
-// nothing is left to repair. It includes a failed start, after which the app is missing from every list.
+// incompleteRollouts finds the deploys that wait or have failed. It includes a failed start, after which the app is
+// missing from every list.
 func incompleteRollouts(state *fsm.State) (found []service.Problem) {
 	for _, o := range state.FailedStarts(time.Now()) {
 		name := o.Service.Supervisor
@@ -66,6 +66,9 @@ func describeRollout(s sup.Info) string {
 		return fmt.Sprintf("the rollout of %s is waiting: %s", s.Name, s.Rollout.Waiting)
 	case !running && !nested && s.MixedVersions:
 		return fmt.Sprintf("%s has mixed versions, because an apply has changed only some children; apply a manifest or roll back", s.Name)
+	case s.ApplyFailed && s.Status != sup.StatusStopped:
+		return fmt.Sprintf("the last apply of %s did not succeed, so its previous version still runs; "+
+			"see `supnode history %[1]s`, and apply a manifest or roll back", s.Name)
 	}
 	return ""
 }

@@ -52,7 +52,9 @@ func TestEveryTaskFieldIsSavedOrTransient(t *testing.T) {
 				"touched " + // restore touches the task, which also sets its timers
 				"phase"}, // follows from Running
 		{reflect.TypeFor[resources](), ofTask, ""},
-		{reflect.TypeFor[startState](), ofTask, "timer reportTimer lastReport"}, // a slow start is reported once more
+		{reflect.TypeFor[startState](), ofTask,
+			"timer reportTimer lastReport " + // a slow start is reported once more
+				"nextListenCheck listenTimer listenedAfter"}, // the limit of readiness begins again
 		{reflect.TypeFor[processState](), ofTask,
 			"mayExist " + // follows from Running
 				"predatesCap " + // follows from the cgroup of the process

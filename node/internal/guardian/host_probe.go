@@ -50,10 +50,18 @@ func probeHTTP(ctx context.Context, dial dialFunc, url string, headers ...map[st
 	}
 	discardBody(ctx, cancel, answer.Body)
 	if answer.StatusCode < 200 || answer.StatusCode > 399 {
-		return answer.StatusCode, fmt.Errorf("GET %s: %s", url, answer.Status)
+		return answer.StatusCode, fmt.Errorf("GET %s: %w", url, statusError{answer.StatusCode, answer.Status})
 	}
 	return answer.StatusCode, nil
 }
+
+// statusError is the status of a response that fails a probe.
+type statusError struct {
+	code int
+	text string
+}
+
+func (e statusError) Error() string { return e.text }
 
 // discardBody reads a response, because a server logs an error if its client leaves early. Only the
 // status decides, so a body that is slow or endless must not use up the probe's time.

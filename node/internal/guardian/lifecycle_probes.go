@@ -37,6 +37,10 @@ func (r *Runner) advanceProbes(t *task) {
 		r.passReadiness(t)
 		return
 	}
+	if cause := t.errorsExceedLimit(); cause != "" {
+		r.killUnhealthy(t, cause, cause+": "+t.probes.schedule.why)
+		return
+	}
 	if r.loop.freezing || r.loop.pause.covers(t) || r.hasStrayProbe(t) {
 		return
 	}

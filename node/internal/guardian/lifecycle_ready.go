@@ -17,6 +17,7 @@ import (
 func (r *Runner) awaitReady(t *task) {
 	r.measureWaits(t)
 	r.reportSlowStart(t)
+	r.watchFirstConnection(t)
 	switch check := t.readiness; {
 	case check.spec.Notify, check.spec.Exit: // onNotified or reportExit completes the start
 	case check.spec.After > 0:
@@ -97,6 +98,9 @@ func (r *Runner) killUnready(t *task) {
 	if mostlyWaited {
 		limit = time.Duration(t.limitAfterWaits(int64(waited.Round(time.Second))))
 	}
+	if t.awaitedPort() == 0 {
+		limit -= time.Duration(t.start.listenedAfter.Load())
+	}
 	cause := "was not ready within " + limit.String()
 	detail := cause + " (init_timeout)"
 	if mostlyWaited {
@@ -124,6 +128,9 @@ func (r *Runner) reportSlowStart(t *task) {
 		latest := t.startDeadline(math.MaxInt64) // if it does nothing but wait
 		left := sup.Duration(max(latest-now, 0))
 		progress := fsm.StartProgress{Elapsed: sup.Of(t.start.lastReport), Left: left, Port: t.awaitedPort()}
+		if t.awaitsFirstConnection() {
+			progress.Port = t.program.port(t.spawn.ReadyFrom[0])
+		}
 		if t.probes.schedule != nil {
 			progress.LastProbe = fsm.KeptText(t.probes.schedule.why)
 		}

@@ -112,5 +112,6 @@ func (r *Runner) advanceRunning(t *task, req taskRequests) {
 	}
 	r.measureWaits(t) // again after a restart in place
 	r.reportSlowStart(t)
+	r.watchFirstConnection(t)
 	r.checkWatchdog(t)
 }

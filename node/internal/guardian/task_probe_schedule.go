@@ -25,6 +25,8 @@ type probeSchedule struct {
 	probe     *probe        // the last one
 	answered  bool          // a probe has succeeded
 
+	errorsSince agent.Instant // since when every probe has got status 500, or 0
+
 	oneTimeout bool // a single timeout reaches the failure threshold
 	// longestTimeout, if set, makes each timeout lengthen the next one, up to this.
 	longestTimeout sup.Duration

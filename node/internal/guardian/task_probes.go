@@ -7,10 +7,12 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/http"
 	"slices"
 	"sync/atomic"
 	"time"
 
+	"github.com/supnode/supnode/node/internal/guardian/internal/boottime"
 	"github.com/supnode/supnode/node/internal/guardian/internal/wire"
 )
 
@@ -85,6 +87,7 @@ type probeResult struct {
 	*probe
 	why      string
 	timedOut bool
+	status   int // of an HTTP response that has failed the probe
 }
 
 // resultOf returns the result of a network probe that has ended with err.
@@ -93,7 +96,8 @@ func (p *probe) resultOf(err error) probeResult {
 		return probeResult{probe: p}
 	}
 	netErr, ok := errors.AsType[net.Error](err)
-	return probeResult{probe: p, why: p.task.mask().Apply(err.Error()), timedOut: ok && netErr.Timeout()}
+	response, _ := errors.AsType[statusError](err)
+	return probeResult{probe: p, why: p.task.mask().Apply(err.Error()), timedOut: ok && netErr.Timeout(), status: response.code}
 }
 
 // record passes the result to the probe's schedule.
@@ -102,4 +106,9 @@ func (p probeResult) record() {
 		p.schedule.expire(p.seq)
 	}
 	p.schedule.result(p.seq, p.why)
+	if p.status == http.StatusInternalServerError {
+		p.schedule.errorsSince = cmp.Or(p.schedule.errorsSince, boottime.Now())
+	} else {
+		p.schedule.errorsSince = 0
+	}
 }

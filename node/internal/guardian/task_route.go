@@ -96,8 +96,9 @@ func (t *task) awaitedPort() int {
 // startLimit returns the limit of the condition that a start now waits for; see fsm.StartLimits.
 func (t *task) startLimit() int64 {
 	switch {
+	case t.awaitsFirstConnection():
 	case t.awaitedPort() == 0:
-		return t.spawn.InitTimeout
+		return t.spawn.InitTimeout + t.start.listenedAfter.Load()
 	case t.spawn.Route != nil:
 		return max(t.spawn.InitTimeout, t.spawn.Route.ListenTimeout)
 	}
@@ -121,4 +122,9 @@ func (t *task) limitAfterWaits(waited int64) int64 {
 // startDeadline returns when limitAfterWaits ends, or the extension that the command has asked for.
 func (t *task) startDeadline(waited int64) agent.Instant {
 	return max(t.start.deadline+(t.limitAfterWaits(waited)-t.spawn.InitTimeout), t.notify.initBy)
+}
+
+// awaitsFirstConnection reports whether the limit of the readiness condition has yet to begin.
+func (t *task) awaitsFirstConnection() bool {
+	return len(t.spawn.ReadyFrom) > 0 && t.start.listenedAfter.Load() == 0 && t.awaitedPort() == 0
 }

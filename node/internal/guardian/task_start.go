@@ -25,6 +25,11 @@ type startState struct {
 	lastReport  time.Duration // the run time at the last report of a slow start
 	reportTimer *time.Timer   // fires when the next report is due
 
+	// See watchFirstConnection.
+	nextListenCheck agent.Instant
+	listenTimer     *time.Timer
+	listenedAfter   atomic.Int64 // the time until the first connection, in ns, or 0
+
 	// waited is how long its processes have waited for a processor or a disk, in ns. See watchStarts.
 	waited atomic.Int64
 

@@ -295,7 +295,8 @@ func (m *Machine) sendOrdersTo(v *member) {
 			})
 			spawn := &f.Spawns[len(f.Spawns)-1]
 			spawn.ListenPorts = m.st.AwaitedPorts(c)
-			if len(spawn.ListenPorts) > 0 {
+			spawn.ReadyFrom, spawn.ErrorTimeout = limits.ReadyFrom, int64(limits.Errors)
+			if len(spawn.ListenPorts)+len(spawn.ReadyFrom) > 0 {
 				spawn.ListenTimeout = int64(limits.Listen)
 			}
 			size += sizeOf(spawn)

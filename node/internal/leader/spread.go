@@ -15,7 +15,7 @@ func setOf(c *fsm.Child) sup.Key {
 // withReplicas returns the candidates with the number of replicas or peers of a child that each has or is
 // about to get.
 func (w *entryPlan) withReplicas(child *fsm.Child, eligible []sup.Candidate) []sup.Candidate {
-	set := fsm.SpreadGroup(child)
+	set := w.m.st.SpreadGroup(child)
 	if set.Child == "" {
 		return eligible
 	}
@@ -45,7 +45,7 @@ func (w *entryPlan) countReplica(t target, placed fsm.Placement) {
 	if !t.sel.Spreads() && t.child.Spec.ReplicaOf != "" { // a peer counts even if it is pinned
 		return
 	}
-	set := fsm.SpreadGroup(t.child)
+	set := w.m.st.SpreadGroup(t.child)
 	if set.Child == "" {
 		return
 	}

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"unicode/utf8"
 	"uuid"
 
@@ -129,8 +130,9 @@ func prepareTopLevel(spec sup.Spec) (sup.Spec, []sup.FieldError) {
 	return spec, errs
 }
 
-// WithEarlierIntensity returns a prepared command as a release before format 12 has recorded it, if its manifest left
-// out restart_intensity. ok is false if the manifest cannot have left it out, or has the same default as then.
+// WithEarlierIntensity returns a prepared command as an earlier release has recorded it, if its manifest left out
+// restart_intensity. Sub-supervisors gave up before format 13, and the top level before format 12, so each call goes one
+// step back. ok is false if the manifest cannot have left it out, or has the same default as then.
 func WithEarlierIntensity(cmd fsm.Command) (_ fsm.Command, ok bool) {
 	var spec *sup.Spec
 	if cmd.StartSupervisor != nil {
@@ -140,13 +142,38 @@ func WithEarlierIntensity(cmd fsm.Command) (_ fsm.Command, ok bool) {
 		cmd.ApplyManifest = new(*cmd.ApplyManifest)
 		spec = &cmd.ApplyManifest.Spec
 	}
-	waiting := sup.DefaultIntensity
-	waiting.Exceeded = sup.ExceededWait
-	if spec == nil || *spec.Intensity != waiting {
+	if spec == nil {
+		return cmd, false
+	}
+	if slices.ContainsFunc(spec.Children, hasWaitingSubtree) {
+		*spec = spec.Clone()
+		stopSubtrees(spec)
+		return cmd, true
+	}
+	if !waitsByDefault(spec) {
 		return cmd, false
 	}
 	spec.Intensity = new(sup.DefaultIntensity)
 	return cmd, true
+}
+
+func waitsByDefault(s *sup.Spec) bool {
+	in := *s.Intensity
+	in.Exceeded = ""
+	return s.Intensity.Waits() && in == sup.DefaultIntensity
+}
+
+func hasWaitingSubtree(c sup.ChildSpec) bool {
+	return c.Supervisor != nil && waitsByDefault(c.Supervisor)
+}
+
+func stopSubtrees(s *sup.Spec) {
+	for _, c := range s.Children {
+		if hasWaitingSubtree(c) {
+			c.Supervisor.Intensity = new(sup.DefaultIntensity)
+			stopSubtrees(c.Supervisor)
+		}
+	}
 }
 
 // Identify returns the idempotency record of cmd. If key is empty, it generates one.

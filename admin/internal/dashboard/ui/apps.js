@@ -38,9 +38,10 @@ function requests(s) {
   return routes.length > 0 && (routes.some((r) => r.failure) ? badge({ level: kindLevel("route_failing"), label }) : label);
 }
 
-function rolloutNote({ rollout, mixed_versions: mixed }) {
+function rolloutNote({ rollout, mixed_versions: mixed, apply_failed: failed }) {
   if (rollout?.status === "running") return muted(" rolling out");
-  return mixed ? muted(" mixed versions") : rollout?.status === "failed" && muted(` last ${rollout.kind} failed`);
+  if (mixed) return muted(" mixed versions");
+  return rollout?.status === "failed" ? muted(` last ${rollout.kind} failed`) : failed && muted(" last apply failed");
 }
 
 const columns = [
@@ -66,8 +67,9 @@ export function appList() {
 }
 
 /** Viewers cannot read the history, so they see only what the last rollout reveals. */
-function lastDeploy({ rollout, mixed_versions: mixed, started_at: started }, revision) {
-  if (mixed && (rollout?.kind !== "apply" || rollout.status === "succeeded")) return "incomplete"; // a scale or a restart has replaced its record
+function lastDeploy({ rollout, mixed_versions: mixed, apply_failed: failed, started_at: started }, revision) {
+  const isRecordReplaced = rollout?.kind !== "apply" || rollout.status === "succeeded"; // by a scale or a restart
+  if (failed && isRecordReplaced) return mixed ? "incomplete" : "failed";
   if (rollout?.kind === "apply" && (!revision || rollout.status !== "succeeded")) return `${when(rollout.started_at)}, ${rollout.status}`;
   if (revision) return `${when(revision.time)}, revision ${revision.revision}${revision.by ? ` by ${revision.by}` : ""}`;
   return !rollout && Date.parse(started) > 0 && when(started);

@@ -15,14 +15,14 @@ import { eventsOf, isTopLevel, store } from "./store.js";
 const levels = { running: "busy", succeeded: "ok", failed: "error", cancelled: "warn" };
 const maxOutputAge = 86_400; // s, as the server allows
 
-/** Returns the button that applies a revision. Without one, it applies the last, because only successful applies add one. */
+/** Returns the button that applies a revision. Without one, it applies the one that the server names. */
 export function rollbackAction(name, revision) {
   const [op, args] = ["rollback-supervisor", [name]];
   let chosen = revision;
   const body = () => JSON.stringify({ revision: chosen });
   const input = (overrides) => {
     const plan = new Plan(op, args, overrides, async () => {
-      chosen = revision ?? (await call("list-revisions", args)).revisions.at(-1)?.revision;
+      chosen = revision ?? (await call("get-supervisor", args)).rollback_revision;
       return dryRun(body());
     });
     return {
@@ -50,32 +50,34 @@ export function rolloutPanel(nameOf, signal, { rollback = true } = {}) {
   });
   return () => {
     const s = current();
-    if (!s?.rollout || s.status === "stopped" || isStale()) return "";
-    const { name, rollout: r, mixed_versions: mixed } = s;
+    if (!(s?.rollout || s?.apply_failed) || s.status === "stopped" || isStale()) return "";
+    const { name, rollout: r = {}, mixed_versions: mixed } = s;
     const running = r.status === "running";
-    const isUnfinished = !running && (mixed || (r.kind === "apply" && r.status !== "succeeded"));
+    const isUnfinished = !running && s.apply_failed;
     return h("section", { key: "rollout", class: "rollout", "aria-label": "Rollout" },
       h("div", { class: "head" },
         h("p", {}, badge(outcomeOf(s)), muted(" ", running ? since(r.started_at) : !hidesFailure(s) && r.ended_at && `at ${clock(r.ended_at)}`)),
-        running && cancelAction(name), isUnfinished && rollback && isTopLevel(s) && rollbackAction(name)),
+        running && cancelAction(name, r.id), isUnfinished && rollback && isTopLevel(s) && rollbackAction(name)),
       !hidesFailure(s) && progress(r),
       r.failed_child && cause(s, outputs.get(r.id)),
       mixed && !running && h("p", { class: "warning" }, "Mixed versions: an apply has changed only some children. Apply a manifest or roll back."));
   };
 }
 
-/** Reports whether a scale or a restart has replaced the record of an apply that left mixed versions. */
-const hidesFailure = (s) => s.mixed_versions && s.rollout.status === "succeeded";
+/** Reports whether a scale or a restart has replaced the record of a failed apply. */
+const hidesFailure = (s) => s.apply_failed && (s.rollout?.status ?? "succeeded") === "succeeded";
 
 function outcomeOf(s) {
+  if (hidesFailure(s)) return { level: "warn", label: s.mixed_versions ? "Rollout incomplete" : "Last deploy failed" };
   const { kind, status, done } = s.rollout;
-  if (hidesFailure(s)) return { level: "warn", label: "Rollout incomplete" };
   if (kind === "restart" && status === "succeeded" && done === 0) return { level: "warn", label: "Nothing was restarted" };
   return { level: levels[status], label: `${kind === "restart" ? "Rolling restart" : "Rollout"} ${status === "running" ? "in progress" : status}` };
 }
 
-const cancelAction = (name) => action({
-  op: "cancel-rollout", args: [name], label: "Cancel rollout", target: `of ${name}`, danger: true,
+/** The request names its rollout, so a dialog that stays open cannot cancel a later one. */
+const cancelAction = (name, rollout) => action({
+  op: "cancel-rollout", args: [name], input: () => ({ options: () => ({ query: { rollout } }) }),
+  label: "Cancel rollout", target: `of ${name}`, danger: true,
   done: `Rollout of ${name} cancelled`, dismiss: "Keep running",
   text: "Children being replaced revert to their previous spec. Those already updated keep the new one until you roll back.",
 });

@@ -1,0 +1,174 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/supnode/supnode/internal/format/feature"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// A single child that moves to another supervisor of its tree is removed by one step and started by another, and
+// must not run twice meanwhile (S49a). The supervisor at which the two paths part records the relocation. Its
+// branch, which is the direct child on each path, orders the steps.
+
+// findRelocations returns the single workers that the apply moves from one branch of sv to another.
+func (s *State) findRelocations(sv *supervisor) (relocations []Relocation) {
+	n, next := sv.record.Name, sv.record.Op.Next
+	if !s.has(feature.LastCopy) || sv.subs == 0 && len(subtreeSpecs(next)) == 0 {
+		return nil
+	}
+	before, after := singleWorkers(s.currentWorkers(sv)), singleWorkers(manifestWorkers(n, next))
+	removed, added := unitsMissingIn(before, after), unitsMissingIn(after, before)
+	pairUnits(removed, added, func(u *unit) []string { return []string{string(u.id)} }, onlyMatch)
+	pairUnits(removed, added, func(u *unit) []string { return u.entrance }, onlyMatch)
+	pairUnits(removed, added, func(u *unit) []string { return u.claims }, onlyMatch)
+	pairUnits(removed, added, func(u *unit) []string { return u.program }, onlyMatch)
+	for _, old := range removed {
+		if old.partner == nil {
+			continue
+		}
+		from, to := old.first.key, old.partner.first.key
+		if from.Supervisor != to.Supervisor && branchOf(n, from) != branchOf(n, to) {
+			r := Relocation{From: from, To: to}
+			if c := s.Child(from); !c.isDown() && !c.Spec.IsJob() {
+				r.Old = s.specWithNames(c)
+			}
+			relocations = append(relocations, r)
+		}
+	}
+	return relocations
+}
+
+// A keyedSpec is a child, or its declaration in a manifest.
+type keyedSpec struct {
+	key  sup.Key
+	spec *sup.ChildSpec
+}
+
+// manifestKey is the same for all replicas of a set.
+func (w keyedSpec) manifestKey() sup.Key {
+	return sup.Key{Supervisor: w.key.Supervisor, Child: w.spec.ManifestID()}
+}
+
+// currentWorkers returns the workers below sv, except those that are made from a template or are inside a replica.
+func (s *State) currentWorkers(sv *supervisor) (workers []keyedSpec) {
+	if sv.record.hasTemplate() {
+		return nil
+	}
+	for c := range sv.children.All() {
+		switch {
+		case !c.isListed():
+		case !c.IsSupervisor():
+			workers = append(workers, keyedSpec{c.Key, c.Spec})
+		case c.Spec.ReplicaOf == "" && c.Phase != Unplaced:
+			workers = append(workers, s.currentWorkers(s.subtree(c))...)
+		}
+	}
+	return workers
+}
+
+// manifestWorkers is currentWorkers for the manifest of supervisor n.
+func manifestWorkers(n sup.Name, manifest *sup.Spec) (workers []keyedSpec) {
+	for i := range manifest.Children {
+		switch c := &manifest.Children[i]; {
+		case c.Supervisor == nil:
+			workers = append(workers, keyedSpec{sup.Key{Supervisor: n, Child: c.ID}, c})
+		case c.ReplicaOf == "":
+			workers = append(workers, manifestWorkers(n.Sub(c.ID), c.Supervisor)...)
+		}
+	}
+	return workers
+}
+
+// singleWorkers removes the workers of which several may run.
+func singleWorkers(workers []keyedSpec) []keyedSpec {
+	copies := map[sup.Key]int{}
+	for _, w := range workers {
+		copies[w.manifestKey()]++
+	}
+	return slices.DeleteFunc(workers, func(w keyedSpec) bool { return copies[w.manifestKey()] > 1 || w.spec.PerNode })
+}
+
+// unitsMissingIn returns a unit for each of the workers that others lacks.
+func unitsMissingIn(workers, others []keyedSpec) (units []*unit) {
+	isInOthers := map[sup.Key]bool{}
+	for _, w := range others {
+		isInOthers[w.manifestKey()] = true
+	}
+	for _, w := range workers {
+		if !isInOthers[w.manifestKey()] {
+			u := addToUnit(&units, map[sup.ChildID]*unit{}, w.key.Supervisor, w.spec)
+			u.children = []sup.ChildID{w.key.Child}
+		}
+	}
+	return units
+}
+
+// separateRelocated ends the pairings of the removed units from which a worker moves anywhere but into their
+// partner. The failure of that partner would bring the worker back beside its successor.
+func (sv *supervisor) separateRelocated(removed []*unit) {
+	n := sv.record.Name
+	for _, r := range sv.record.Op.Relocations {
+		for _, old := range removed {
+			isSource := slices.Contains(old.children, branchOf(n, r.From))
+			if isSource && old.partner != nil && !slices.Contains(old.partner.children, branchOf(n, r.To)) {
+				old.separate()
+			}
+		}
+	}
+}
+
+// branchesLeftFor returns the children of sv that must finish their steps before the child id may start or begin its
+// own. A child whose heir is id does so anyway.
+func (sv *supervisor) branchesLeftFor(id sup.ChildID) (branches []sup.ChildID) {
+	n := sv.record.Name
+	for _, r := range sv.record.Op.Relocations {
+		c := sv.children.Get(branchOf(n, r.From))
+		if branchOf(n, r.To) == id && c != nil && c.Step != nil && !c.inStep(stepDone) && c.Step.Heir != id {
+			branches = append(branches, c.Key.Child)
+		}
+	}
+	return branches
+}
+
+// checkRelocations returns a problem if no order of the steps stops each relocated worker before its successor starts.
+func (sv *supervisor) checkRelocations() *sup.Problem {
+	n := sv.record.Name
+	for _, r := range sv.record.Op.Relocations {
+		from, to := sv.children.Get(branchOf(n, r.From)), branchOf(n, r.To)
+		if from == nil || !slices.Contains(sv.branchesLeftFor(to), from.Key.Child) || sv.stepTarget(from) == nil {
+			continue
+		}
+		destination := &Child{Key: sup.Key{Supervisor: n, Child: to}, Spec: sv.nextSpec(to)}
+		if sv.waitsFor(sv.stepTarget(from), destination, map[sup.ChildID]bool{}) {
+			return &sup.Problem{Code: sup.CodeConflict, Supervisor: r.From.Supervisor, Child: r.From.Child, Detail: fmt.Sprintf(
+				"%s must stop before it starts as %s, but the update of %s waits for %s; move it in an apply of its own",
+				r.From, r.To, from.Key, destination.Key)}
+		}
+	}
+	return nil
+}
+
+// hasRelocated reports whether the parked child c is, or contains, a worker whose successor has stayed.
+func (s *State) hasRelocated(sv *supervisor, c *Child) bool {
+	return slices.ContainsFunc(sv.record.Op.Relocations, func(r Relocation) bool {
+		return branchOf(sv.record.Name, r.From) == c.Key.Child && s.Child(r.To) != nil
+	})
+}
+
+// returnRelocated brings back the workers that a failed apply has removed from a sub-supervisor without starting
+// their successors. The parked ones have returned already.
+func (tx *txn) returnRelocated(sv *supervisor) {
+	for _, r := range sv.record.Op.Relocations {
+		home := tx.supervisors.Get(r.From.Supervisor)
+		if r.Old == nil || home == sv || !home.keepsRunning() || tx.Child(r.From) != nil || tx.Child(r.To) != nil {
+			continue
+		}
+		// Its specs no longer list the worker, so the next apply has to compare its children.
+		for _, c := tx.parent(home.record.Name); c != nil; _, c = tx.parent(c.Key.Supervisor) {
+			tx.edit(tx.subtree(c)).Partial = true
+		}
+		tx.enqueue(home, Queued{StartChild: &StartChild{Supervisor: home.record.Name, Spec: r.Old}})
+	}
+}

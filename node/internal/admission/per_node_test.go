@@ -1,0 +1,15 @@
+package admission
+
+import "testing"
+
+func TestPerNodeSetWithoutNodesCannotReplaceRunningChildren(t *testing.T) {
+	const mistyped = `"command": "/db", "per_node": true, "require": {"role": "wbe"}`
+	for _, before := range []string{`"command": "/db"`, `"command": "/db", "count": 2`, `"command": "/db", "per_node": true`} {
+		w := newWorld(t)
+		w.deploy(w.childOf(before))
+		w.wantRefusal(before, w.childOf(mistyped), "no node matches", "shop/db")
+	}
+	w := newWorld(t)
+	w.deploy(w.manifestOf(`"children": [{"id": "other", "command": "/other"}]`))
+	w.wantRefusal("a new set", w.childOf(mistyped))
+}
