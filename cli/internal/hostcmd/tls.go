@@ -82,7 +82,7 @@ func (c *command) renew() *cobra.Command {
 			"Certificates expire no later than the CA. List " + rpc.CAName +
 			" first to renew the CA too, then copy ca.pem\nto every node. The old and new ca.pem are compatible.\n\n" +
 			"For a cluster that init --ssh has set up, repeat that command to install the new files. It also renews the\n" +
-			"certificates that expire within 30 days.",
+			"certificates that expire within 65 days.",
 		Example: "  supnode tls renew --dir certs n1 n2 n3\n  supnode tls renew --dir certs " + rpc.CAName + " n1 n2 n3",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {

@@ -171,7 +171,8 @@ func TestDecideRenewals(t *testing.T) {
 		line      string
 		steps     steps
 	}{
-		{"31 days left", 2000, 31, n1, nil},
+		{"66 days left", 2000, 66, n1, nil},
+		{"64 days left, which is less than two monthly runs need", 2000, 64, n1, nil},
 		{"29 days left", 2000, 29, everyone, nil},
 		{"the CA comes first", 29, 29, everyone, nil},
 		{"the CA caps the date", 100, 29, n1, nil},
