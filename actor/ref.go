@@ -10,7 +10,7 @@ import (
 )
 
 // Ref addresses a child on any node, across restarts and moves. A pinned ref addresses a single
-// incarnation. See [ref.Ref] for its methods.
+// incarnation. Its methods, such as Key, Pinned and OrStart, are those of [ref.Ref].
 type Ref = ref.Ref
 
 // RefTo returns an unbound ref. It works inside actors; elsewhere, get refs from a node or client.

@@ -2,7 +2,7 @@
 // programs manage them. Most programs need only these names:
 //
 //   - [Ensure] starts a supervisor from [Options] unless it is running, and keeps its saved state. [Find]
-//     returns an existing one. [Start] begins a new one, and erases the state of its predecessor.
+//     returns an existing one. [Start] begins a new one, and fails if that would delete saved state.
 //   - [Handle] starts, stops and lists its children, and [Handle.Wait] tells when it has given up.
 //   - [ChildSpec] describes a child, with [Args] for its arguments or [ExecArgs] for a command.
 //   - [Strategy] and [Restart] decide what restarts after an exit.

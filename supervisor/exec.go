@@ -40,7 +40,7 @@ type ExecArgs struct {
 	Liveness     *Liveness         `json:"liveness,omitempty" doc:"Liveness probe. Default: none."`
 	Limits       *Limits           `json:"limits,omitempty" doc:"Resource limits for the command and its descendants."`
 	Ready        *Ready            `json:"ready,omitempty" doc:"Readiness condition. Default: ready as soon as the process starts. With a route, it must also listen." since:"2"`
-	User         string            `json:"user,omitempty" doc:"Name or ID of the user to run as. Default: the app's own account, or the node's default user." text:"any" since:"2"`
+	User         string            `json:"user,omitempty" doc:"Name or ID of the user to run as. Default: the app's own account or the node's default user, and in a container the image's user." text:"any" since:"2"`
 	Umask        string            `json:"umask,omitempty" doc:"Umask as an octal string, such as \"022\". Default: the node's umask." want:"a string in quotes, such as \"022\"" since:"2"`
 	StdinOpen    bool              `json:"stdin_open,omitempty" doc:"Keep stdin open instead of connecting it to /dev/null." since:"2"`
 	StopSignalTo StopTarget        `json:"stop_signal_to,omitempty" enum:"group,main" doc:"Recipient of the stop signal: group for all processes, or main for the main process only. Default: group, or main in a container." since:"2"`

@@ -68,7 +68,6 @@ var otherExamples = map[string]map[string]string{
 		"image: postgres:17":       "TestReadmeClusterMatchesTutorial",
 		"func main()":              "TestReadmeActors",
 		"name: counters":           "TestReadmeActors",
-		"name: stats":              "TestReadmeActors",
 	},
 	"backups.md": {
 		"RESTIC_PASSWORD=": "TestVolumesAreRestoredWithEachMethod",

@@ -54,7 +54,7 @@ func readmeServerSteps(t *testing.T) []step {
 		"sleep 2", "await 'supnode events pool --addr 127.0.0.1:8101,127.0.0.1:8102 | has migrated'",
 	)
 	all := []step{{run: `ln -s "$(command -v supnode)" .`}}
-	for _, s := range readmeSteps(t, "Run three servers") {
+	for _, s := range readmeSteps(t, "See a failover") {
 		s.run = adapt.Replace(s.run)
 		all = append(all, s)
 	}
@@ -83,7 +83,7 @@ func TestReadmeChaosRun(t *testing.T) {
 	}
 }
 
-// The README's Go program runs its keys and its supervision tree.
+// The README's Go program runs its keys, and also the declared children of a tree.
 func TestReadmeActors(t *testing.T) {
 	t.Parallel()
 	_, section, _ := strings.Cut(read(t, "../../README.md"), "## Supervise Go actors")
@@ -91,7 +91,7 @@ func TestReadmeActors(t *testing.T) {
 	bin, dir := build(t), t.TempDir()
 	for name, text := range map[string]string{
 		"main.go":    program,
-		"stats.yaml": first(section, "yaml"),
+		"stats.yaml": "{name: stats, children: [{id: shards, supervisor: {children: [{id: shard, count: 4, behavior: counters}]}}]}",
 		"n1.yaml":    "node: {name: n1, data_dir: data}\ncluster: {lease_ttl: 10s, servers: [{name: n1, addr: 127.0.0.1:7101}]}\n",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
