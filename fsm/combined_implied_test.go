@@ -26,6 +26,8 @@ var _ = addFeature(combinedFeature{
 		}
 		if s.Origin != nil && g.s.has(feature.ExplicitProjects) {
 			s.Origin.Files, s.Origin.Remotes = []string{"compose.yaml"}, []string{"git.test/shop"}
+			// The leader removes these, and Apply must not depend on that.
+			s.Origin.Remote, s.Origin.Tracked, s.Origin.Confirmed, s.Origin.Explicit = "git.test/shop", true, true, true
 		}
 	}},
 })
