@@ -71,7 +71,7 @@ func (s *server) missingLog() string {
 }
 
 func (s *server) stalledWrite(limit time.Duration) string {
-	if writing, _ := s.replica.Store.Writing(); writing >= limit {
+	if writing, _ := s.replica.Store.Writing(); writing >= limit && s.lackOfRoom() == "" {
 		return fmt.Sprintf("stalled: a write to %s has been pending for %s",
 			store.Path(s.node.id.RaftDir()), writing.Round(time.Millisecond))
 	}

@@ -49,6 +49,9 @@ func (n *Node) fullDisk() []string {
 	if cause := n.suspension.Load(); cause != nil {
 		return []string{fmt.Sprintf("its server is suspended, and resumes by itself once there is room: %v", *cause)}
 	}
+	if s := n.server(); s != nil && s.lackOfRoom() != "" {
+		return []string{s.lackOfRoom()}
+	}
 	return errorText(diskspace.CheckStart(n.cfg.DataDir, 0))
 }
 

@@ -104,6 +104,11 @@ func (s *server) Execute(ctx context.Context, req request.Envelope) (fsm.Outcome
 		return fsm.Outcome{}, err
 	}
 	r := service.Request{Envelope: req, Retry: s.isRetry(req.Command)}
+	// The request would hang, and take effect after its client has given up.
+	if why := s.lackOfRoom(); why != "" && !r.Retry {
+		name := s.node.cfg.Name
+		return fsm.Outcome{}, &sup.Problem{Code: sup.CodeBusy, Node: name, Detail: string(name) + ": " + why}
+	}
 	for _, hooks := range s.node.hooks {
 		if hooks.Answer == nil {
 			continue

@@ -27,6 +27,15 @@ func (s *server) watchStall(ctx context.Context) {
 	}
 }
 
+// lackOfRoom explains why a write waits for room, or returns "".
+func (s *server) lackOfRoom() string {
+	cause := s.awaitsRoom.Load()
+	if cause == nil {
+		return ""
+	}
+	return "its disk is full; commands keep running, but nothing is changed or restarted until there is room: " + (*cause).Error()
+}
+
 // locatorNode hides a replica that stands still from the locator.
 type locatorNode struct{ adapter }
 

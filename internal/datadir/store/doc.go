@@ -2,8 +2,9 @@
 // snapshots in one directory.
 //
 // Every I/O error is fatal: a server that continued could forget a vote or flap between leader and
-// follower. The first error goes to Options.Fatal, and all later operations return it. Open verifies
-// the log and the newest snapshot, and refuses damaged data with instructions for the operator.
+// follower. The first error goes to Options.Fatal, and all later operations return it. Only
+// Options.FullDisk can make a write wait for room instead. Open verifies the log and the newest
+// snapshot, and refuses damaged data with instructions for the operator.
 //
 //	s, err := store.Open(store.Options{Dir: dir, Logger: log, Fatal: exit})
 //	r, err := raft.NewRaft(conf, fsm, s.Log(), s.Stable(), s.Snapshots(), transport)
@@ -30,7 +31,7 @@
 // server to reclaim the space. A snapshot from the leader needs twice its size while it is installed.
 // Unfinished snapshots are deleted at startup.
 //
-// A server is suspended while its log cannot grow, so a node keeps a reserve on every disk that it
+// A server cannot commit while its log cannot grow, so a node keeps a reserve on every disk that it
 // writes to: 1 GiB, or a tenth of a disk smaller than 10 GiB. Uploads and image pulls that would take
 // from it fail. Logs of commands may take half of it, and further output is dropped. Files that
 // commands and containers write themselves are not limited.

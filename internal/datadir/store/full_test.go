@@ -2,10 +2,14 @@ package store_test
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"testing"
 
+	"github.com/hashicorp/raft"
 	"github.com/supnode/supnode/internal/datadir/store"
+	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/machine"
 	"golang.org/x/sys/unix"
 )
 
@@ -54,5 +58,54 @@ func TestFullDiskStopsStoreUntilSpaceIsFreed(t *testing.T) {
 	}
 	if err := s.Log().StoreLogs(entries(stored+1, stored+1, 1)); err != nil {
 		t.Error(err)
+	}
+}
+
+// patient makes room at the first retry.
+type patient struct{ makeRoom func() }
+
+func (patient) Outlasts(err error) bool { return errors.Is(err, unix.ENOSPC) }
+
+func (p patient) Retry(_ error, write func() error) error {
+	if err := write(); !p.Outlasts(err) {
+		return fmt.Errorf("a write to the full disk returned %v", err)
+	}
+	p.makeRoom()
+	return write()
+}
+
+func TestStoreCanOutlastFullDisk(t *testing.T) {
+	dir := machine.MountTmpfs(t, t.TempDir(), "size=2m")
+	ballast, waits := dir+"/ballast", 0
+	expect.NoError(t, os.WriteFile(ballast, make([]byte, 1<<20), 0o600))
+	s, err := store.Open(store.Options{Dir: dir, Fatal: func(err error) { t.Error(err) }, FullDisk: patient{func() {
+		waits++
+		expect.NoError(t, os.Remove(ballast))
+	}}})
+	expect.NoError(t, err)
+
+	before, _, _ := store.FreeSpace(dir)
+	sink, err := s.Snapshots().Create(1, 1, 1, raft.Configuration{}, 1, nil)
+	expect.NoError(t, err)
+	if _, err := sink.Write(make([]byte, 2<<20)); !errors.Is(err, unix.ENOSPC) {
+		t.Errorf("a snapshot that does not fit returned %v", err)
+	}
+	_ = sink.Cancel() // it repeats the error
+	if after, _, _ := store.FreeSpace(dir); after != before {
+		t.Errorf("%d bytes are free after a dropped snapshot, want %d", after, before)
+	}
+
+	var last uint64
+	for waits == 0 {
+		last++
+		l := entries(last, last, 1)
+		l[0].Data = make([]byte, 16<<10)
+		expect.NoError(t, s.Log().StoreLogs(l))
+	}
+	expect.NoError(t, s.Close())
+	s = open(t, dir, new(fatalRecorder)) // it verifies every entry
+	defer s.Close()
+	if got, err := s.Log().LastIndex(); got != last {
+		t.Errorf("the log ends at %d, %v; acknowledged were %d", got, err, last)
 	}
 }

@@ -3,16 +3,29 @@ package store
 import (
 	"errors"
 	"fmt"
+	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 )
 
-// guardedLog is a Log that fails permanently after its first error.
+// guardedLog is a Log that fails permanently after its first error, unless it outlasts a full disk.
 type guardedLog struct {
-	inner   Log
 	latch   *latch
 	latency *latency
 	verify  func([]byte) error
+	reopen  func() (Log, error)
+	stale   atomic.Bool // a write of inner has failed
+
+	replacing sync.RWMutex // guards inner
+	inner     Log
+}
+
+// withInner calls f, which may use g.inner.
+func (g *guardedLog) withInner(f func() error) error {
+	g.replacing.RLock()
+	defer g.replacing.RUnlock()
+	return f()
 }
 
 // do runs an operation unless the store has failed. After a failed fsync, the disk contents are
@@ -21,13 +34,16 @@ func (g *guardedLog) do(op string, f func() error) error {
 	if err := g.latch.open(); err != nil {
 		return err
 	}
-	return g.latch.check(op, f())
+	return g.latch.check(op, g.withInner(f))
 }
 
-// write is do with latency tracking.
+// write is like do, but tracks the latency and may wait for room.
 func (g *guardedLog) write(op string, f func() error) error {
 	defer g.latency.begin()()
-	return g.do(op, f)
+	if err := g.latch.open(); err != nil {
+		return err
+	}
+	return g.latch.check(op, g.writeWhenRoom(op, f))
 }
 
 func (g *guardedLog) FirstIndex() (i uint64, err error) {
@@ -47,7 +63,7 @@ func (g *guardedLog) GetLog(index uint64, log *raft.Log) error {
 		return err
 	}
 	*log = raft.Log{} // decoding leaves absent fields unchanged
-	err := g.inner.GetLog(index, log)
+	err := g.withInner(func() error { return g.inner.GetLog(index, log) })
 	if errors.Is(err, raft.ErrLogNotFound) {
 		return raft.ErrLogNotFound
 	}
@@ -93,7 +109,8 @@ func (g *guardedLog) Get(key []byte) ([]byte, error) {
 	if err := g.latch.open(); err != nil {
 		return nil, err
 	}
-	v, err := g.inner.Get(key)
+	var v []byte
+	err := g.withInner(func() (err error) { v, err = g.inner.Get(key); return err })
 	if keyNotFound(err) {
 		return nil, err
 	}
@@ -104,7 +121,8 @@ func (g *guardedLog) GetUint64(key []byte) (uint64, error) {
 	if err := g.latch.open(); err != nil {
 		return 0, err
 	}
-	v, err := g.inner.GetUint64(key)
+	var v uint64
+	err := g.withInner(func() (err error) { v, err = g.inner.GetUint64(key); return err })
 	if keyNotFound(err) {
 		return 0, err
 	}

@@ -45,7 +45,7 @@ func newSink(inner raft.SnapshotSink, s *snapshots, meta raft.SnapshotMeta) *sin
 func (k *sink) Write(b []byte) (int, error) {
 	n, err := k.SnapshotSink.Write(b)
 	_, _ = k.tee.Write(b[:n]) // fails once the verifier has returned; Close reports why
-	return n, k.store.latch.check("write a snapshot", err)
+	return n, k.store.check("write a snapshot", err)
 }
 
 func (k *sink) Close() error { return k.close() }
@@ -57,7 +57,7 @@ func (k *sink) commit() error {
 		return errors.Join(err, k.Cancel())
 	}
 	if err := writeMetaSum(filepath.Join(snapshotDir(k.store.dir), k.ID()+unfinishedSuffix), &k.meta); err != nil {
-		return errors.Join(k.store.latch.check("finish a snapshot", err), k.Cancel())
+		return errors.Join(k.store.check("finish a snapshot", err), k.Cancel())
 	}
 	err := k.SnapshotSink.Close()
 	if err == nil {
@@ -67,13 +67,13 @@ func (k *sink) commit() error {
 		}
 		err = k.store.prune()
 	}
-	return k.store.latch.check("finish a snapshot", err)
+	return k.store.check("finish a snapshot", err)
 }
 
 // Cancel discards an unfinished snapshot.
 func (k *sink) Cancel() error {
 	_ = k.verified()
-	return k.store.latch.check("drop an unfinished snapshot", k.SnapshotSink.Cancel())
+	return k.store.check("drop an unfinished snapshot", k.SnapshotSink.Cancel())
 }
 
 // SnapshotError returns the reason Options.VerifySnapshot rejected the last snapshot, or nil.

@@ -56,7 +56,7 @@ func (s *snapshots) Create(
 	}
 	k, err := s.inner.Create(v, index, term, c, ci, t)
 	if err != nil {
-		return nil, s.latch.check("begin a snapshot", err)
+		return nil, s.check("begin a snapshot", err)
 	}
 	return newSink(k, s, raft.SnapshotMeta{Index: index, Term: term, Configuration: c, ConfigurationIndex: ci}), nil
 }

@@ -49,6 +49,8 @@ type Options struct {
 	// It returns true if the caller will replace the data with a new snapshot. Otherwise the damage is
 	// fatal.
 	Repair func(index uint64, err error) bool
+	// FullDisk, if set, decides which errors are not fatal.
+	FullDisk FullDisk
 	// DryRun opens a private copy of the log, so the directory may be in use. Snapshots are not copied.
 	DryRun bool
 	// Wrap, if set, wraps the underlying store. Tests use it to inject faults.
@@ -83,7 +85,7 @@ func open(o Options) (*Store, error) {
 	if err := os.MkdirAll(o.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("cannot create the Raft directory: %w", Explain(err))
 	}
-	latch := &latch{fatal: o.Fatal, repair: o.Repair}
+	latch := &latch{fatal: o.Fatal, repair: o.Repair, full: o.FullDisk}
 	log, err := openLog(filepath.Join(o.Dir, LogFile), o.DryRun)
 	if err != nil {
 		return nil, err
@@ -109,6 +111,13 @@ func open(o Options) (*Store, error) {
 		return nil, errors.Join(fmt.Errorf("%s is damaged (%w): %s", Path(o.Dir), err, ReplaceAdvice), log.Close())
 	}
 	guarded := &guardedLog{inner: log, latch: latch, verify: o.Verify, latency: &latency{open: map[*write]struct{}{}}}
+	guarded.reopen = func() (Log, error) {
+		log, err := openFile(Path(o.Dir), os.OpenFile)
+		if err == nil && o.Wrap != nil {
+			log = o.Wrap(log)
+		}
+		return log, err
+	}
 	snaps := &snapshots{inner: files, latch: latch, dir: o.Dir, verify: o.VerifySnapshot}
 	snaps.newest.Store(&newest)
 	return &Store{
@@ -214,7 +223,7 @@ func Path(dir string) string { return filepath.Join(dir, LogFile) }
 // Raft leaks a goroutine that polls the log.
 func (s *Store) Close() error {
 	s.log.latch.close()
-	return s.log.inner.Close()
+	return s.log.withInner(func() error { return s.log.inner.Close() })
 }
 
 var errClosed = errors.New("the Raft store is closed")
@@ -223,6 +232,7 @@ var errClosed = errors.New("the Raft store is closed")
 type latch struct {
 	fatal  func(error)
 	repair func(uint64, error) bool
+	full   FullDisk
 	mu     sync.Mutex // guards err
 	err    error
 }

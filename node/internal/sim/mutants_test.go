@@ -88,6 +88,7 @@ var mutants = []struct {
 	{"term_saved_after_vote", staleLeaders, 60, []string{"L1"}},
 	{"round_counts_nonvoters", rough(every{faultServers: 300, faultElect: 500, faultPartition: 700}, func(p *Plan) { p.Plain, p.Belief = 3, 3*second }), 300, []string{"L1"}},
 	{"transfer_without_disks", frozenDisks, 5, []string{"L8"}},
+	{"sole_server_suspends", fullSoleServer, 5, []string{"L8"}},
 	{"read_before_apply", rough(nil, func(p *Plan) { p.Voters, p.Rules = 1, rules{Reads: 60} }), 60, []string{"R1"}},
 	{"rounds_always_batched", silentAgents, 10, []string{"L8"}},
 	{"no_ticks", rough(nil, nil), 5, []string{"L9"}},
@@ -210,6 +211,10 @@ func busyMachine(p *Plan) { p.Dropped, p.KeepsLeases = 100, true }
 var (
 	staleLeaders = rough(every{faultElect: 600, faultPartition: 1000}, func(p *Plan) { p.Belief = 3 * second })
 	frozenDisks  = rough(every{faultFreeze: 2500}, func(p *Plan) { p.Long, p.KeepsLeases = 3*second, true })
+	// The only server waits for room for many leases.
+	fullSoleServer = rough(every{faultFreeze: 4000}, func(p *Plan) {
+		p.Voters, p.Plain, p.Long, p.KeepsLeases = 1, 2, 20*second, true
+	})
 	// A partition can cut off a new session that has its first spawns but no grant, until it times out.
 	lateFirstGrants = rough(every{faultPartition: 500}, func(p *Plan) {
 		p.Commit, p.Answers, p.Long, p.Plain, p.Edge = 250*millisecond, 250*millisecond, 1200*millisecond, 3, true
@@ -241,6 +246,13 @@ func TestL8FrozenDisksCostNoLease(t *testing.T) {
 	seeds := searchSeeds(3, 100)
 	if stats, _ := swarm(t, seeds, Options{Tune: frozenDisks}); stats.Faults[faultFreeze] < len(seeds) {
 		t.Errorf("%d freezes in %d histories: too few to test the rule", stats.Faults[faultFreeze], len(seeds))
+	}
+}
+
+func TestL11FullDiskOfTheOnlyServerCostsNoLease(t *testing.T) {
+	seeds := searchSeeds(3, 100)
+	if stats, _ := swarm(t, seeds, Options{Tune: fullSoleServer}); stats.Faults[faultFreeze] < len(seeds)/2 {
+		t.Errorf("%d full disks in %d histories: too few to test the rule", stats.Faults[faultFreeze], len(seeds))
 	}
 }
 

@@ -242,7 +242,8 @@ func (r *raftLog) leaveFrozenDisk(l *leadership) {
 		return
 	}
 	l.frozenAt = w.now
-	if !r.electAny(l.p) && w.mutant.is("transfer_without_disks") {
+	suspends := len(r.conf) == 1 && w.mutant.is("sole_server_suspends") // a full disk is a frozen one to a sole voter (L11)
+	if !r.electAny(l.p) && (suspends || w.mutant.is("transfer_without_disks")) {
 		r.depose(l)
 	}
 }

@@ -3,13 +3,18 @@
 package edges
 
 import (
+	"context"
+	"crypto/rand"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -159,6 +164,66 @@ func TestFullDisk(t *testing.T) {
 	makeRoom()
 	awaitN3()
 	unharmed()
+}
+
+// No other host could run a second copy, so the only server keeps its commands for longer than a lease.
+func TestFullDiskOfTheOnlyServer(t *testing.T) {
+	t.Parallel()
+	l := newSingleServer(t, "")
+	mount(t, l.data, 72)
+	p, api := start(t, l.file), "http://"+l.admin
+	awaitBody(t, api+"/readyz", `"ready": true`)
+	cli := func(args ...string) string {
+		t.Helper()
+		_, out, complaints := supnode(t, append([]string{"--addr", api}, args...)...)
+		return out + complaints
+	}
+	starts := filepath.Join(l.dir, "starts")
+	wantOutput(t, cli("run", "site", "--", "/bin/sh", "-c", "echo $$ >> "+starts+"; exec sleep 1000"), "site")
+	create := func(i int) bool {
+		body := fmt.Sprintf(`{"name": "s%d", "children": [{"id": "c", "behavior": "exec", "count": 0, "args": [{"command": "/bin/true", "env": {"A": %q}}]}]}`,
+			i, base64.StdEncoding.EncodeToString(noise(60_000)))
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second) // the write that fills the log gets no answer
+		defer cancel()
+		a, err := try(ctx, "POST", api+"/v1/supervisors", body)
+		return err == nil && a.status == 201
+	}
+
+	makeRoom := fillDisk(t, l.data)
+	var acknowledged []int
+	next := 0
+	for ; !strings.Contains(ask(t, "GET", api+"/v1/problems", "").body, "commands keep running"); next++ {
+		if next == 200 {
+			t.Fatal("the full disk takes every write")
+		}
+		if create(next) {
+			acknowledged = append(acknowledged, next)
+		}
+	}
+	wantOutput(t, cli("run", "late", "--", "/bin/true"), "its disk is full")
+	const lease = 10 * time.Second
+	time.Sleep(lease + 2*time.Second)
+	if status := cli("status"); !strings.Contains(status, "its disk is full") {
+		t.Errorf("status does not name the full disk as the cause:\n%s", status)
+	}
+
+	makeRoom()
+	await.True(t, "a write to succeed", func() bool { next++; return create(next) })
+	for _, i := range acknowledged {
+		awaitBody(t, fmt.Sprint(api, "/v1/supervisors/s", i), `"running"`)
+	}
+	text, _ := os.ReadFile(starts)
+	if pid, err := strconv.Atoi(strings.TrimSpace(string(text))); err != nil || unix.Kill(pid, 0) != nil {
+		t.Errorf("the command has had the PIDs %q, want one that still runs", text)
+	}
+	p.Leaves(syscall.SIGTERM)
+}
+
+// noise returns bytes that cannot be compressed.
+func noise(size int) []byte {
+	b := make([]byte, size)
+	rand.Read(b)
+	return b
 }
 
 // A server with a read-only disk does not start until the disk is fixed, and names the cause and the remedy.

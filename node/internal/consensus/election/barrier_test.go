@@ -26,7 +26,7 @@ func newOnlyServer(t *testing.T, cfg Config) *Manager {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { port.Close() })
-	r, err := replica.Open(t.TempDir(), log, func(err error) { t.Error(err) }, nil)
+	r, err := replica.Open(t.TempDir(), log, func(err error) { t.Error(err) }, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

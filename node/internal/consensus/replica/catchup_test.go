@@ -117,7 +117,7 @@ func (n testNetwork) startLogging(
 	t.Helper()
 	port, err := n.openPort(id)
 	must(t, err)
-	r, err = Open(dir, log, func(err error) { t.Error(err) }, nil)
+	r, err = Open(dir, log, func(err error) { t.Error(err) }, nil, nil)
 	must(t, err)
 	must(t, r.Start(Options{
 		Port: port, Timeout: 30 * time.Millisecond, Created: func() error { return nil }, wrap: wrap,

@@ -35,7 +35,7 @@ func startSingle(t *testing.T) *Replica {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { port.Close() })
-	r, err := Open(t.TempDir(), hclog.NewNullLogger(), func(err error) { t.Error(err) }, nil)
+	r, err := Open(t.TempDir(), hclog.NewNullLogger(), func(err error) { t.Error(err) }, nil, nil)
 	if err == nil {
 		err = r.Start(Options{
 			Port: port, Peers: rpc.Peers[raft.ServerAddress]{Own: "n1"}, Timeout: 20 * time.Millisecond,
@@ -133,7 +133,7 @@ func TestSnapshotScheduleSurvivesRestart(t *testing.T) {
 	if err := errors.Join(err, sink.Close(), st.Close()); err != nil {
 		t.Fatal(err)
 	}
-	r, err := Open(dir, hclog.NewNullLogger(), fatal, nil)
+	r, err := Open(dir, hclog.NewNullLogger(), fatal, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -147,7 +147,7 @@ func TestNewServersSnapshotAtDifferentEntries(t *testing.T) {
 	t.Parallel()
 	limits := map[int64]bool{}
 	for range 3 {
-		r, err := Open(t.TempDir(), hclog.NewNullLogger(), func(err error) { t.Error(err) }, nil)
+		r, err := Open(t.TempDir(), hclog.NewNullLogger(), func(err error) { t.Error(err) }, nil, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

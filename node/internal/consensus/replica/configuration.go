@@ -28,6 +28,12 @@ func (r *Replica) Voters() (names []sup.NodeName) {
 // VoterIDs returns the Raft IDs of the voters.
 func (r *Replica) VoterIDs() []raft.ServerID { return voting(r.Configuration()) }
 
+// IsSoleVoter reports whether Raft runs, and no other server votes in its latest configuration. It does not wait for
+// Raft's goroutines.
+func (r *Replica) IsSoleVoter() bool {
+	return r.Started() && slices.Equal(r.VoterIDs(), []raft.ServerID{r.id})
+}
+
 func voting(conf []raft.Server) (ids []raft.ServerID) {
 	for _, s := range conf {
 		if s.Suffrage == raft.Voter {

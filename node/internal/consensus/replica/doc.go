@@ -11,8 +11,9 @@
 //  5. NotifyCh must be buffered and always drained.
 //  6. Raft's transport has no authentication. It runs over the node port's handshake and TLS, with
 //     addresses that identify servers, so network addresses can change.
-//  7. Disk contents are unknown after a failed write, so the first store error stops the server.
-//     Readiness fails below 64 MiB of free space.
+//  7. Disk contents are unknown after a failed write, so the first store error stops the server. A
+//     sole voter on a full disk instead reopens its store and repeats the write (L11). Readiness fails
+//     below 64 MiB of free space.
 //  8. Raft saves its first term before its first entry. A bootstrap interrupted between the two starts
 //     over.
 //  9. raft.db does not checksum its data, so each entry has its own checksum.

@@ -114,7 +114,7 @@ func (c *randomCluster) serve(s *randomServer, p *process, dir string, bootstrap
 			c.fail(serverFailed, "%s: %v", s.id, err)
 		}
 	}
-	p.Replica, err = Open(dir, c.logger(s.id, fatal), fatal, func(file store.Log) store.Log {
+	p.Replica, err = Open(dir, c.logger(s.id, fatal), fatal, nil, func(file store.Log) store.Log {
 		return &checkedLog{Log: p.disk.Replace(file), c: c, p: p}
 	})
 	if err != nil {
