@@ -3,6 +3,7 @@ package podman
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"os"
@@ -30,7 +31,6 @@ var (
 // WatchEgress restores the rules that a reload of the host's firewall removes, until ctx is done. bridged
 // returns the names of the running containers on the bridge, by their addresses.
 func (e *Engine) WatchEgress(ctx context.Context, bridged func() map[netip.Addr]string) {
-	var zones zoneRepair
 	// A reload interrupts a container's network, so it is not repeated if it adds no rule that natSource knows.
 	for futile := false; poll.Sleep(ctx, egressInterval); {
 		var problems []string
@@ -40,7 +40,7 @@ func (e *Engine) WatchEgress(ctx context.Context, bridged func() map[netip.Addr]
 			futile = futile && len(lost) == len(all)
 			if len(lost) > 0 && !futile {
 				e.config.Log.Warn("the firewall rules of containers are missing; restoring them", "containers", len(lost))
-				err := reloadNetworks(ctx, lost)
+				_, err := run(ctx, append([]string{"network", "reload"}, lost...)...)
 				remaining := len(unmasqueraded(bridged(), natRules(ctx)))
 				futile = err == nil && remaining > 0
 				if err != nil && remaining > 0 {
@@ -48,17 +48,12 @@ func (e *Engine) WatchEgress(ctx context.Context, bridged func() map[netip.Addr]
 						"were removed; restart them, as `podman network reload` fails: %v", err))
 				}
 			}
-			if problem := zones.run(ctx, e, bridged); problem != "" {
-				problems = append(problems, problem)
-			}
+			// With another driver for its firewall, Podman does not use the zone trusted.
+			masqueraded := slices.DeleteFunc(slices.Collect(maps.Keys(all)), func(a netip.Addr) bool { return slices.Contains(lost, all[a]) })
+			problems = append(problems, trustBridges(ctx, masqueraded, bridgeNetworks())...)
 		}
 		e.egress.Store(problems)
 	}
-}
-
-func reloadNetworks(ctx context.Context, containers []string) error {
-	_, err := run(ctx, append([]string{"network", "reload"}, containers...)...)
-	return err
 }
 
 // EgressProblems explains why containers on the bridge cannot reach other hosts.

@@ -6,10 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
-
-	"github.com/hashicorp/go-hclog"
 )
 
 func TestContainersWithoutNATAreFound(t *testing.T) {
@@ -27,48 +24,40 @@ func TestContainersWithoutNATAreFound(t *testing.T) {
 	}
 }
 
-func TestContainersOutsideTheZonesOfFirewalldAreFound(t *testing.T) {
-	containers := map[netip.Addr]string{netip.MustParseAddr("10.88.0.2"): "a", netip.MustParseAddr("10.88.0.23"): "b"}
-	networks := []netip.Prefix{netip.MustParsePrefix("10.0.0.1/8"), netip.MustParsePrefix("10.88.0.1/16")}
-	for zones, want := range map[string]string{
-		`a{sa{sas}} 0`: "[a b]",
-		`a{sa{sas}} 1 "internal" 2 "interfaces" 1 "eth1" "sources" 1 "10.0.0.0/8"`: "[a b]",
-		`a{sa{sas}} 1 "trusted" 1 "sources" 1 "10.88.0.23/32"`:                     "[a]",
-		`a{sa{sas}} 1 "trusted" 1 "sources" 2 "192.0.2.0/24" "10.88.0.0/16"`:       "[]",
-	} {
-		got := outsideZones(containers, zones, networks)
-		if slices.Sort(got); fmt.Sprint(got) != want {
-			t.Errorf("%s: got %v, want %s", zones, got, want)
-		}
-	}
-}
-
-func TestFailedRepairOfFirewalldIsReportedAndSlowsDown(t *testing.T) {
+func TestFirewalldGetsTheBridgeBack(t *testing.T) {
 	bin := t.TempDir()
-	zones, reloads := filepath.Join(bin, "zones"), filepath.Join(bin, "reloads")
-	write := func(path, text string) {
-		if err := os.WriteFile(path, []byte(text), 0o755); err != nil {
-			t.Fatal(err)
-		}
+	const script = `#!/bin/sh
+[ "$7" = addSource ] || exec printf %s "$ZONES"
+echo "$9 ${10}" > "$ADDED"
+[ -z "$REFUSAL" ] || { echo "$REFUSAL"; exit 1; }
+`
+	if err := os.WriteFile(filepath.Join(bin, "busctl"), []byte(script), 0o755); err != nil {
+		t.Fatal(err)
 	}
-	write(filepath.Join(bin, "busctl"), "#!/bin/sh\ncat "+zones)
-	write(filepath.Join(bin, "podman"), "#!/bin/sh\necho $* >> "+reloads)
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
-	e := &Engine{config: Config{Log: hclog.NewNullLogger()}}
-	bridged := func() map[netip.Addr]string { return map[netip.Addr]string{netip.MustParseAddr("10.88.0.2"): "web"} }
-
-	var repair zoneRepair
-	write(zones, "a{sa{sas}} 0")
-	for range 4 {
-		if problem := repair.run(t.Context(), e, bridged); !strings.Contains(problem, "firewalld has lost") {
-			t.Errorf("after a reload that did not help, the problem is %q", problem)
+	containers := []netip.Addr{netip.MustParseAddr("10.88.0.2"), netip.MustParseAddr("10.88.0.23")}
+	bridges := []netip.Prefix{netip.MustParsePrefix("10.88.0.1/16"), netip.MustParsePrefix("10.89.0.1/24")}
+	const repair = "trusted 10.88.0.0/16\n"
+	for _, c := range []struct {
+		zones, refusal, added string
+		problems              int
+	}{
+		{zones: ""}, // firewalld does not run
+		{zones: `a{sa{sas}} 1 "trusted" 1 "sources" 2 "192.0.2.0/24" "10.88.0.0/16"`},
+		{zones: `a{sa{sas}} 1 "trusted" 1 "sources" 2 "10.88.0.2/32" "10.88.0.23/32"`},
+		{zones: `a{sa{sas}} 1 "restricted" 1 "sources" 1 "10.88.0.0/16"`},
+		{zones: `a{sa{sas}} 0`, added: repair},
+		{zones: `a{sa{sas}} 1 "internal" 1 "sources" 1 "10.0.0.0/8"`, added: repair},
+		{zones: `a{sa{sas}} 0`, refusal: "Call failed: ZONE_ALREADY_SET", added: repair},
+		{zones: `a{sa{sas}} 0`, refusal: "Call failed: Access denied", added: repair, problems: 1},
+	} {
+		file := filepath.Join(t.TempDir(), "added")
+		t.Setenv("ADDED", file)
+		t.Setenv("ZONES", c.zones)
+		t.Setenv("REFUSAL", c.refusal)
+		problems := trustBridges(t.Context(), containers, bridges)
+		if added, _ := os.ReadFile(file); string(added) != c.added || len(problems) != c.problems {
+			t.Errorf("%+v: the node added %q, and reports %q", c, added, problems)
 		}
-	}
-	if text, _ := os.ReadFile(reloads); strings.Count(string(text), "network reload web") != 2 {
-		t.Errorf("four quick checks ran podman with\n%swant two reloads", text)
-	}
-	write(zones, `a{sa{sas}} 1 "trusted" 1 "sources" 1 "10.88.0.2/32"`)
-	if problem := repair.run(t.Context(), e, bridged); problem != "" {
-		t.Errorf("after a repair by hand, the problem is %q", problem)
 	}
 }

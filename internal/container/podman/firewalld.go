@@ -2,91 +2,81 @@ package podman
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/netip"
+	"os/exec"
 	"regexp"
 	"slices"
-	"time"
+	"strings"
 )
 
 // firewalld rejects forwarded packets unless a zone accepts them. Podman therefore adds the addresses of its
-// containers to the zone trusted, but only to firewalld's runtime configuration, which a reload discards.
+// containers to the zone trusted, but only to firewalld's runtime configuration, which a reload discards. The node
+// adds them again itself. "podman network reload" would interrupt the containers, and cannot be repeated once it
+// has failed.
 
-// activeZones makes busctl print each zone's sources. Unlike firewall-cmd, it takes only milliseconds.
-const activeZones = "--system --auto-start=no call org.fedoraproject.FirewallD1 /org/fedoraproject/FirewallD1 " +
-	"org.fedoraproject.FirewallD1.zone getActiveZones"
-
-// maxRepairPause bounds the pause between reloads that do not help, each of which interrupts the containers.
-const maxRepairPause = 10 * time.Minute
+// callZones makes busctl call a method of firewalld, if that runs. Unlike firewall-cmd, it takes only milliseconds.
+const callZones = "--system --auto-start=no call org.fedoraproject.FirewallD1 /org/fedoraproject/FirewallD1 " +
+	"org.fedoraproject.FirewallD1.zone "
 
 var zoneSource = regexp.MustCompile(`"([0-9.]+/[0-9]+)"`)
 
-// unknownToFirewalld returns the containers whose addresses firewalld has in no zone, if it runs.
-func unknownToFirewalld(ctx context.Context, containers map[netip.Addr]string) []string {
+// trustBridges returns the reasons that firewalld still cuts containers off. networks are those of the bridges.
+func trustBridges(ctx context.Context, containers []netip.Addr, networks []netip.Prefix) (problems []string) {
 	ctx, cancel := context.WithTimeout(ctx, firewallTimeout)
 	defer cancel()
-	zones := listRules(ctx, "busctl", activeZones)
+	zones := listRules(ctx, "busctl", callZones+"getActiveZones")
 	if zones == "" {
 		return nil
 	}
-	return outsideZones(containers, zones, hostNetworks())
-}
-
-// outsideZones ignores a source that is wider than the container's bridge, which is among networks. Such a source,
-// as in 10.0.0.0/8, is meant for other hosts, and its zone need not forward.
-func outsideZones(containers map[netip.Addr]string, zones string, networks []netip.Prefix) (names []string) {
-	sources := zoneSource.FindAllStringSubmatch(zones, -1)
-	for addr, name := range containers {
-		bridgeBits := 0
-		for _, network := range networks {
-			if network.Contains(addr) {
-				bridgeBits = max(bridgeBits, network.Bits())
-			}
-		}
-		if !slices.ContainsFunc(sources, func(match []string) bool {
-			source, _ := netip.ParsePrefix(match[1])
-			return source.Contains(addr) && source.Bits() >= bridgeBits
-		}) {
-			names = append(names, name)
+	for _, bridge := range bridgesOutsideZones(containers, zones, networks) {
+		args := strings.Fields(callZones + "addSource ss trusted " + bridge.String())
+		out, err := exec.CommandContext(ctx, "busctl", args...).CombinedOutput()
+		if err != nil && !strings.Contains(string(out), "ALREADY_SET") { // a start may have added it meanwhile
+			problems = append(problems, fmt.Sprintf("containers cannot reach other hosts, because firewalld has lost their addresses; "+
+				"run `firewall-cmd --zone=trusted --add-source=%s`, which failed for the node: %v: %.*s",
+				bridge, err, maxError, strings.TrimSpace(string(out))))
 		}
 	}
-	return names
+	return problems
 }
 
-func hostNetworks() (networks []netip.Prefix) {
-	addrs, _ := net.InterfaceAddrs() // without them, every source counts
-	for _, addr := range addrs {
-		if network, err := netip.ParsePrefix(addr.String()); err == nil {
-			networks = append(networks, network)
+// bridgesOutsideZones returns the networks of the containers whose addresses are in no zone. It ignores a source that
+// is wider than that network, as 10.0.0.0/8 is, because it is meant for other hosts and its zone need not forward.
+func bridgesOutsideZones(containers []netip.Addr, zones string, networks []netip.Prefix) (bridges []netip.Prefix) {
+	sources := zoneSource.FindAllStringSubmatch(zones, -1)
+	for _, addr := range containers {
+		var bridge netip.Prefix
+		for _, network := range networks {
+			if network.Contains(addr) && network.Bits() > bridge.Bits() {
+				bridge = network.Masked()
+			}
+		}
+		inZone := slices.ContainsFunc(sources, func(match []string) bool {
+			source, _ := netip.ParsePrefix(match[1])
+			return source.Contains(addr) && source.Bits() >= bridge.Bits()
+		})
+		if bridge.IsValid() && !inZone && !slices.Contains(bridges, bridge) {
+			bridges = append(bridges, bridge)
+		}
+	}
+	return bridges
+}
+
+// bridgeNetworks returns the networks of Podman's bridges. No other network may be trusted.
+func bridgeNetworks() (networks []netip.Prefix) {
+	interfaces, _ := net.Interfaces() // without them, nothing is repaired
+	for _, i := range interfaces {
+		if !strings.Contains(i.Name, "podman") { // as in podman0 and cni-podman0
+			continue
+		}
+		addrs, _ := i.Addrs()
+		for _, addr := range addrs {
+			if network, err := netip.ParsePrefix(addr.String()); err == nil {
+				networks = append(networks, network)
+			}
 		}
 	}
 	return networks
-}
-
-// zoneRepair has Podman tell firewalld about containers again.
-type zoneRepair struct {
-	pause   time.Duration // after the next attempt that fails
-	next    time.Time
-	problem string // of the last attempt
-}
-
-// run returns the reason that firewalld still cuts containers off, or "".
-func (z *zoneRepair) run(ctx context.Context, e *Engine, bridged func() map[netip.Addr]string) (problem string) {
-	lost := unknownToFirewalld(ctx, bridged())
-	if len(lost) > 0 && time.Now().After(z.next) {
-		e.config.Log.Warn("firewalld has lost the addresses of containers; restoring them", "containers", len(lost))
-		z.problem = "containers cannot reach other hosts, because firewalld has lost their addresses, and "
-		if err := reloadNetworks(ctx, lost); err != nil {
-			z.problem += "`podman network reload` fails: " + err.Error()
-		} else {
-			z.problem += "`podman network reload` does not restore them; add the subnet of podman0 to the zone trusted"
-		}
-		z.next = time.Now().Add(z.pause) // the first repetition is prompt, since firewalld may have been reloaded again
-		z.pause = min(2*z.pause+egressInterval, maxRepairPause)
-		lost = unknownToFirewalld(ctx, bridged())
-	}
-	if len(lost) == 0 {
-		*z = zoneRepair{}
-	}
-	return z.problem
 }

@@ -73,11 +73,11 @@
 // policy drop and no rule for the bridge, "supnode status" prints the command that adds the rules.
 //
 // A reload of the host's firewall, such as "systemctl reload nftables", can remove the rules with
-// which containers reach other hosts, and a reload or start of firewalld leaves their addresses in no
-// zone. The node notices either within 15 s and runs "podman network reload", which interrupts the
-// container's network for a moment. "supnode status" reports a problem if that fails, if IP forwarding
-// is off, or if the host has IPv6 but no default route for IPv4. It does not detect other rules of
-// yours that drop forwarded packets.
+// which containers reach other hosts. The node notices that within 15 s and runs "podman network
+// reload", which interrupts the container's network for a moment. After a reload or start of firewalld,
+// it returns the bridge's subnet to the zone trusted, unless you have put it into another zone. "supnode
+// status" reports a problem if a repair fails, if IP forwarding is off, or if the host has IPv6 but no
+// default route for IPv4. It does not detect other rules of yours that drop forwarded packets.
 //
 // # Differences from Docker
 //

@@ -52,11 +52,15 @@ on 1 firewall-cmd --reload
 await 'fetches 10.0.0.100'
 fetches db
 
-# Podman can no longer set up networks.
-netavark=/usr/lib/podman/netavark
-on 1 sh -ec "mount --bind /bin/false $netavark; firewall-cmd --reload"
+# firewalld refuses the repair.
+on 1 install /dev/stdin /usr/local/bin/busctl << 'END'
+#!/bin/sh
+[ "$7" != addSource ] || { echo 'Call failed: Access denied' >&2; exit 1; }
+exec /usr/bin/busctl "$@"
+END
+on 1 firewall-cmd --reload
 await 'supnode status | has "firewalld has lost"'
-on 1 umount $netavark
+on 1 sh -c "$(supnode status | grep -o 'firewall-cmd [^`]*')"
 await 'fetches 10.0.0.100'
 await '! supnode status | has "firewalld has lost"'
 echo passed
