@@ -34,7 +34,8 @@ children:
     on_disconnect: keep
     port: 16379
     command: /usr/bin/redis-server
-    args: [--bind, "@HOST@", --port, "${PORT}", --dir, "@DIR@/data", --supervised, systemd]
+    args: [--bind, "@HOST@", --port, "${PORT}", --dir, "@DIR@/data", --supervised, systemd, --requirepass, "${SECRET:PGPASSWORD}"]
+    arg_secrets: *password
     ready: {notify: true}
 
   - id: migrate
@@ -69,7 +70,7 @@ children:
     bundle: ./app
     command: /usr/bin/python3
     args: [app.py]
-    env: {<<: *postgres, HOST: "@HOST@", REDIS_URL: "redis://@HOST@:16379"}
+    env: {<<: *postgres, HOST: "@HOST@", REDIS_URL: "redis://:${PGPASSWORD}@@HOST@:16379"}
     secrets: *password
     ready: {http: "http://@HOST@:${PORT}/health"}
     update: {max_parallel: 1, min_healthy_time: 500ms}

@@ -128,6 +128,7 @@ var otherExamples = map[string]map[string]string{
 		"name: store":    "TestReplicatedServiceKeepsItsMajority",
 		"supnode apply":  "TestReplicatedServiceKeepsItsMajority",
 		"store is ready": "TestReplicatedServiceKeepsItsMajority",
+		"auth enable":    "TestReplicatedServiceKeepsItsMajority",
 		"member remove":  "TestReplicatedServiceKeepsItsMajority",
 		"member add":     "TestReplicatedServiceKeepsItsMajority",
 	},

@@ -89,6 +89,12 @@ func TestReplicatedServiceKeepsItsMajority(t *testing.T) {
 	})
 	stopWriting()
 	w.checkKeys()
+
+	n1.Run("echo sesame > password.txt\n" + block("etcdctl --endpoints"))
+	n1.Run("supnode restart store/m1; supnode wait store", "store is ready")
+	get := etcdDir + "/etcdctl --endpoints=" + w.members[0] + " get k000000000"
+	n1.Refuses(get, "user name is empty")
+	n1.Run("ETCDCTL_USER=root:sesame "+get, "k000000000")
 }
 
 // etcdWriter writes numbered keys, and checks that two members are always up.

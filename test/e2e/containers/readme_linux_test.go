@@ -105,6 +105,7 @@ exec httpd -f -p 5432
 	if _, err := os.Stat("/usr/bin/redis-server"); err != nil {
 		t.Skip("the volumes guide needs redis-server")
 	}
-	h.Run(replace + "volumes.yaml")
-	h.Await("redis-cli config get dir", "/shop/redis/")
+	h.Run("printf s3same | supnode secrets put shop-redis; " + replace + "volumes.yaml")
+	h.Await("REDISCLI_AUTH=s3same redis-cli config get dir", "/shop/redis/")
+	h.Await("redis-cli config get dir || true", "NOAUTH")
 }
