@@ -23,6 +23,7 @@ func (n *Node) ownProblemKinds() []service.ProblemKind {
 		service.LocalProblem(health.DiskLow, n.lowDisks),
 		{Kind: health.Certificate, Find: n.expiringCertificates},
 		service.LocalProblem(health.Guardian, n.guardianFault),
+		service.LocalProblem(health.SharedTemp, n.sharedTemp),
 		service.LocalProblem(health.NodeCrashed, n.recentCrash),
 		service.LocalProblem(health.ApplyPanics, n.poisonedLog),
 		service.LocalProblem(health.Keeper, func() []string { return errorText(n.keeper.Failure()) }),
@@ -128,6 +129,13 @@ func (n *Node) guardianFault() []string {
 	}
 	return []string{"the guardian still runs an earlier release; the host's next reboot replaces it, which is soon enough " +
 		"unless docs/operating/upgrading.md says otherwise for that release"}
+}
+
+func (n *Node) sharedTemp() []string {
+	if n.exec == nil {
+		return nil
+	}
+	return []string{n.exec.Health().SharedTemp}
 }
 
 func (n *Node) lowMemory() []string {

@@ -9,7 +9,7 @@ description: |
 homepage: https://github.com/supnode/supnode
 # The install script needs useradd, and the unit reloads the node with kill.
 overrides:
-  deb: {depends: [passwd, procps], recommends: [ca-certificates, restic]}
+  deb: {depends: [passwd, procps], recommends: [ca-certificates, restic, libnss-systemd]}
   rpm: {depends: [/usr/sbin/useradd, /usr/bin/kill], recommends: [ca-certificates, restic]}
 scripts:
   postinstall: packaging/installed

@@ -258,6 +258,11 @@ var (
 		Remedy: "after an upgrade, the next reboot is [usually soon enough](../operating/upgrading.md#when-guardians-need-a-restart). " +
 			"If the guardian has exited and does not return, restart the node's service", OwnRemedy: true,
 	})
+	SharedTemp = declare(Kind{
+		Name: "shared_temp", Severity: Warning, Title: "The apps on NODE share temporary directories",
+		Meaning: "A node cannot give each app [its own `/tmp`](../guides/exec.md#run-as-another-user).",
+		Remedy:  "let the node mount, with CAP_SYS_ADMIN, and keep `exec.uploads` and `exec.volumes` out of temporary directories",
+	})
 	Notification = declare(Kind{
 		Name: "notification", Severity: Warning, Title: "NODE cannot send notifications",
 		Meaning: "A server cannot post to the [webhook](../operating/monitoring.md#get-notified), or cannot request the heartbeat URL.",

@@ -20,7 +20,7 @@ func TestFirstInstallation(t *testing.T) {
 	}
 	wantCapabilities := func(t *testing.T, want string) {
 		got := sh(t, `supnode run $1 --wait -- sh -c 'id -un; grep CapPrm /proc/self/status'`, "with-"+want)
-		if !strings.Contains(got, "supnode-app") || !strings.Contains(got, "CapPrm:\t0000000000000"+want) {
+		if !strings.Contains(got, "supnode-2") || !strings.Contains(got, "CapPrm:\t0000000000000"+want) {
 			t.Errorf("want an app's account with the capabilities %s:\n%s", want, got)
 		}
 	}
@@ -28,7 +28,7 @@ func TestFirstInstallation(t *testing.T) {
 	t.Run("a command has an account that may only bind low ports", func(t *testing.T) { wantCapabilities(t, "400") })
 	t.Run("an app has its bundle, volume, limit and route", func(t *testing.T) {
 		sh(t, `mkdir app; cd app; printf %s "$1" > serve; chmod +x serve; printf %s "$2" > supnode.yaml; supnode apply supnode.yaml`, server, serverApp)
-		eventually(t, `exec 3<> /dev/tcp/127.0.0.1/80; printf 'GET / HTTP/1.0\r\nHost: web.test\r\n\r\n' >&3; grep supnode-app <&3`)
+		eventually(t, `exec 3<> /dev/tcp/127.0.0.1/80; printf 'GET / HTTP/1.0\r\nHost: web.test\r\n\r\n' >&3; grep supnode-2 <&3`)
 		sh(t, `supnode stop web`)
 	})
 	t.Run("the setting for bubblewrap keeps the accounts", func(t *testing.T) {

@@ -79,6 +79,7 @@ inspect() {
   for program in restic podman crun catatonit iptables; do has $program || report missing $program; done
   has nft || report missing nftables
   try_rules 2> rules/errors || report rules_error "$(head -n 1 rules/errors)"
+  ! has apt-get || ls /usr/lib/*/libnss_systemd.so.2 > /dev/null 2>&1 || report missing libnss-systemd
   [ -x /bin/kill ] || report missing procps
   [ -d /etc/pki/tls ] || [ -s /etc/ssl/certs/ca-certificates.crt ] || report missing ca-certificates
   report podman "$(version_of podman --version)"
@@ -113,6 +114,10 @@ install_programs() {
     # A new cloud host often updates itself first, and "apt-get update" cannot wait for the lock.
     for _ in $(seq 12); do apt-get update -q && break; sleep 5; done
   fi
+  case " $* " in *' libnss-systemd '*)
+    install_packages libnss-systemd || report "warning cannot install libnss-systemd, with which other services find the accounts of apps"
+    set -- $(printf '%s\n' "$@" | sed '/^libnss-systemd$/d')
+  esac
   if ! install_packages "$@"; then
     [ "$1" = restic ] || exit 1
     shift

@@ -74,9 +74,7 @@ func (c *Config) complete() error {
 	if c.Logs == nil {
 		c.Logs = logstore.NewLogs(filepath.Join(c.DataDir, "logs"), logstore.LogConfig{}, c.Logger)
 	}
-	var err error
-	c.pool, err = c.Accounts.openPool()
-	return errors.Join(err, c.Allow.Check(), c.DenyEnv.Check(), c.Isolation.check())
+	return errors.Join(c.openAccounts(), c.Allow.Check(), c.DenyEnv.Check(), c.Isolation.check())
 }
 
 func newRunner(c Config, sink func(agent.Event), timer int, alarm *boottime.Alarm, groups *cgroup.Tree, record *runrecord.Record) *Runner {
@@ -103,6 +101,10 @@ func newRunner(c Config, sink func(agent.Event), timer int, alarm *boottime.Alar
 	}
 	if c.pool != nil {
 		c.pool.ActiveApps = r.activeApps
+		c.mounts.guardianKnows = func() bool {
+			version := r.GuardianVersion()
+			return version == 0 || version >= mountsSince // the next guardian is this program
+		}
 	}
 	r.leased, r.cancelLeased = context.WithCancel(context.Background())
 	r.loop.init()

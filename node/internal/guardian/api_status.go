@@ -17,7 +17,11 @@ import (
 func (r *Runner) Health() Health {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return Health{Alive: r.guardian != nil, Fenced: r.fencedAt != 0, Commands: len(r.tasks), MemoryWarning: r.cgroups.ReserveWarning()}
+	h := Health{Alive: r.guardian != nil, Fenced: r.fencedAt != 0, Commands: len(r.tasks), MemoryWarning: r.cgroups.ReserveWarning()}
+	if m := r.config.mounts; m != nil {
+		h.SharedTemp = m.problem
+	}
+	return h
 }
 
 // GuardianVersion returns the format.Version of the binary that started the guardian, or 0 while the

@@ -68,7 +68,8 @@ type Config struct {
 	// commands get no child socket.
 	Door func(at net.Listener, k sup.Key, inc sup.Incarnation)
 
-	pool *account.Pool // from Accounts, or nil
+	pool   *account.Pool // from Accounts, or nil
+	mounts *appMounts    // likewise
 
 	ping         time.Duration // default pingInterval
 	survivorWait time.Duration // replaces maxSurvivorWait in tests
@@ -149,8 +150,17 @@ type Users []string
 // Accounts lets a node that runs as root give each app an account of its own.
 type Accounts struct {
 	Dir string // records their apps; if it is empty, there are no such accounts
-	// The directories in which the files of an app keep its account taken. They may be empty.
+	// The directories in which apps have files. They may be empty.
 	Volumes, Uploads string
+}
+
+// appMounts is what a node with accounts can give to the commands of apps.
+type appMounts struct {
+	work    bool
+	temp    []string // the directories that each app has to itself
+	problem string   // why the others are shared
+	// guardianKnows reports whether the running guardian is recent enough.
+	guardianKnows func() bool
 }
 
 // Health is the status of a [Runner].
@@ -160,6 +170,7 @@ type Health struct {
 	Commands int  // commands that have not exited
 
 	MemoryWarning string // why Config.MemoryReserve is not kept, or empty
+	SharedTemp    string // why apps with accounts share temporary directories, or empty
 }
 
 // ErrPauseTooLong is returned by Runner.Pause if its work has not ended in time.

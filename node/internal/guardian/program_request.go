@@ -23,14 +23,12 @@ func (p Program) prepare(c Config, spawn agent.Spawn) (request, probeSpawn wire.
 		request, err = p.prepareContainer(c, spawn, env)
 		return request, probeSpawn, err
 	}
-	file, err := p.resolve(c.Allow, env)
-	if err != nil {
-		return request, probeSpawn, err
-	}
-	dir := cmp.Or(p.Dir, "/")
 	request = wire.Spawn{
-		Session: spawn.Session, Keep: spawn.Keep, Key: spawn.Key, Inc: spawn.Inc, Path: file, Args: append([]string{p.Command}, p.Args...),
-		Env: env, Dir: dir, Umask: p.Umask, StdinOpen: p.StdinOpen, User: (*wire.User)(who),
+		Session: spawn.Session, Keep: spawn.Keep, Key: spawn.Key, Inc: spawn.Inc, Args: append([]string{p.Command}, p.Args...),
+		Env: env, Dir: cmp.Or(p.Dir, "/"), Umask: p.Umask, StdinOpen: p.StdinOpen, User: (*wire.User)(who), Mounts: p.mounts(c, who),
+	}
+	if request.Path, err = p.resolveFor(request, c.Allow); err != nil {
+		return wire.Spawn{}, probeSpawn, err
 	}
 	if p.Limits != nil && p.Limits.OpenFiles > 0 {
 		request.OpenFiles = p.Limits.OpenFiles
@@ -65,7 +63,7 @@ func probeSpawnOf(s wire.Spawn, what string, command []string, allow Allow) (wir
 	if command == nil {
 		return wire.Spawn{}, nil
 	}
-	file, err := Program{Command: command[0]}.resolve(allow, s.Env)
+	file, err := Program{Command: command[0]}.resolveFor(s, allow)
 	if err != nil {
 		return wire.Spawn{}, fmt.Errorf("%s: %w", what, err)
 	}

@@ -15,30 +15,32 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// openPool returns nil unless apps get accounts of their own.
-func (a Accounts) openPool() (*account.Pool, error) {
+// openAccounts gives apps accounts of their own, if the config asks for them. Their pool needs a runner, which
+// newRunner supplies.
+func (c *Config) openAccounts() (err error) {
+	a := c.Accounts
 	if a.Dir == "" {
-		return nil, nil
+		return nil
 	}
 	if os.Geteuid() == 0 {
-		return account.OpenPool(a.Dir, a.traces()...)
+		mounts := a.probeMounts()
+		c.mounts = mounts
+		c.pool, err = account.OpenPool(account.Host{
+			Dir: a.Dir, Volumes: a.Volumes, Uploads: a.Uploads,
+			CanMount: mounts.work, GuardianIsCurrent: func() bool { return mounts.guardianKnows() },
+		})
+		if err != nil {
+			return err
+		}
+		if err := c.pool.LimitCleaning(); err != nil {
+			c.Logger.Warn("systemd may delete the temporary directories of idle apps", "error", err)
+		}
+		return nil
 	}
 	if set, _ := unix.PrctlRetInt(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_IS_SET, unix.CAP_SETUID, 0, 0); set == 1 {
-		return nil, errors.New("the node is not root, so commands would inherit CAP_SETUID; remove the unit's drop-in accounts.conf")
+		return errors.New("the node is not root, so commands would inherit CAP_SETUID; remove the unit's drop-in accounts.conf")
 	}
-	return nil, nil
-}
-
-// traces returns globs of the node's files that belong to an app's account, or admit it.
-func (a Accounts) traces() []string {
-	traces := []string{"/run/supnode/nodes/*/*"} // the files of commands
-	if a.Volumes != "" {
-		traces = append(traces, quoteGlob(a.Volumes)+"/*/*", quoteGlob(a.Volumes)+"/*/*/*")
-	}
-	if a.Uploads != "" {
-		traces = append(traces, quoteGlob(a.Uploads)+"/*/*") // each node has a directory of trees
-	}
-	return traces
+	return nil
 }
 
 // user returns the credentials of a child's command and the variables of its user. The credentials are nil for a
@@ -46,6 +48,9 @@ func (a Accounts) traces() []string {
 func (p Program) user(c Config, k sup.Key) (*account.Credentials, []string, error) {
 	if p.Image != "" {
 		return nil, nil, nil
+	}
+	if p.User == account.Auto && c.mounts != nil && !c.mounts.work {
+		return nil, nil, errors.New("user: auto is refused, since " + c.mounts.problem)
 	}
 	app := fsm.TopLevel(k.Supervisor)
 	if app != "" {

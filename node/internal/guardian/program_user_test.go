@@ -4,8 +4,6 @@ package guardian
 
 import (
 	"maps"
-	"path/filepath"
-	"slices"
 	"testing"
 
 	"github.com/supnode/supnode/internal/lease"
@@ -22,17 +20,5 @@ func TestCommandWithoutAProcessKeepsAnAccountTaken(t *testing.T) {
 	}
 	if got, want := r.activeApps(), map[sup.Name]bool{"shop": true, "blog": true}; !maps.Equal(got, want) {
 		t.Errorf("activeApps() = %v, want %v", got, want)
-	}
-}
-
-func TestCachedBundleKeepsAnAccountTaken(t *testing.T) {
-	const tree = "/var/cache/supnode/n1/0123abcd"
-	traces := Accounts{Uploads: "/var/cache/supnode"}.traces()
-	matches := func(glob string) bool {
-		matched, _ := filepath.Match(glob, tree)
-		return matched
-	}
-	if !slices.ContainsFunc(traces, matches) {
-		t.Errorf("traces() = %q, want a glob that matches %s", traces, tree)
 	}
 }

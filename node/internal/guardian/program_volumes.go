@@ -62,7 +62,7 @@ func checkOwners(args []json.RawMessage, c Config, n sup.Name) error {
 	return err
 }
 
-// adopts reports whether a volume must change its owner for a command. An app has another account on each host, so
+// adopts reports whether a volume must change its owner for a command. An app may have another account on each host, so
 // that happens whenever such an account is the old or the new owner, unless the volume is meant to be shared.
 func (p Program) adopts(pool *account.Pool, dir string, who *account.Credentials) bool {
 	info, err := os.Stat(dir)

@@ -61,7 +61,7 @@ test "$(on 1 pgrep -x sleep)" = "$nap"
 printf %s "$GUIDE_CONFIG" | tail -n +2 | on 3 sed -i '/^exec:/r /dev/stdin' /etc/supnode/supnode.yaml
 on 3 sh -ec "$GUIDE_COMMANDS"
 await "supnode nodes list | grep 'n3 *up'"
-supnode run who --node n3 --wait -- id -un | has supnode-app
+supnode run who --node n3 --wait -- id -un | has supnode-2
 
 # A failed upgrade leaves the previous binary installed.
 old=$(running 1) before=$(pids)

@@ -38,9 +38,12 @@ supnode exec --context cluster blog/store -- cat /data/file < /dev/null | has co
 sql 'select * from orders' | has 4711
 supnode backups run --context cluster shop/pgdata
 
-# The step "Accounts for apps" converts a host with a database.
-on 4 sh -ec '/usr/share/supnode/setup-accounts; rm -f /tmp/.s.PGSQL*; systemctl restart supnode'
-await 'sql "select * from orders" | has 4711'
-supnode exec db/main -- id -un < /dev/null | has supnode-app
+# A database keeps its numbered account until the step "The same account on every host".
+for step in 'systemctl restart supnode:supnode-app' \
+  'systemctl stop supnode; /usr/share/supnode/setup-accounts --convert; systemctl start supnode:supnode-2'; do
+  on 4 sh -ec "${step%:*}"
+  await 'sql "select * from orders" | has 4711'
+  supnode exec db/main -- id -un < /dev/null | has "${step##*:}"
+done
 for port in 8001 8002 8003 8004; do await "curl -f 127.0.0.1:$port"; done
 echo passed

@@ -4,6 +4,7 @@ package account
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"os/user"
@@ -39,8 +40,11 @@ func (u Allowed) Resolve(pool *Pool, app sup.Name, name, group string) (a *Crede
 		u = u[1:]
 	}
 	switch {
+	case name == Auto && (pool == nil || !prefersPool):
+		return nil, nil, errors.New("user: auto needs accounts for apps, which this node lacks; " +
+			"run /usr/share/supnode/setup-accounts, and make auto the first of exec.users")
 	case pool == nil || !prefersPool:
-	case name == "":
+	case name == "" || name == Auto:
 		return u.resolveApp(pool, app, group)
 	case len(u) == 0:
 		return nil, nil, fmt.Errorf("user %q is not allowed on this node; set exec.users: [%s, %[1]s]", name, Auto)

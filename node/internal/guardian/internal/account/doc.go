@@ -1,9 +1,13 @@
 // Package account resolves the user and group that a command runs as.
 //
-// By default, each app gets one of the accounts that setup-accounts has created:
+// By default, each app gets an account of its own, on a host that setup-accounts has prepared:
 //
-//   - A host runs the commands of at most 300 apps. Once all accounts have been used, a new app gets
-//     one that has no process, an empty home, and no volume, cached bundle or file in /tmp.
+//   - The account is called supnode-ID, and its ID follows from the app's name (see package appid).
+//   - An app keeps a numbered account, supnode-appN, that its host has recorded. New apps get those
+//     too in an unprivileged LXC container, and where programs could not find the entry of a derived
+//     ID. Once all 300 are taken, a new app gets one that has neither commands nor volumes, whose home
+//     moves to the directory "retired".
+//   - About 500 apps on one host can run the same bundle at the same time.
 //   - The commands of these accounts see no processes of other users, from Linux 5.8 on.
 //   - The file system of exec.uploads must support POSIX access control lists.
 //
@@ -18,4 +22,5 @@
 package account
 
 // Auto, as the first of the allowed users, stands for the app's account. It is skipped on a node without a pool.
+// As the user of a command, it refuses such a node.
 const Auto = "auto"

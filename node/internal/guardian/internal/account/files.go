@@ -26,16 +26,29 @@ type aclEntry struct {
 	ID               uint32
 }
 
-// admitted returns the users that the access list of a file names.
-func admitted(path string) (uids []uint32) {
-	stored := make([]byte, 4096)
+// maxAdmitted is the length from which an access list keeps only the accounts that are in use. Each job with a name
+// of its own adds one, and a file system stores about 500.
+const maxAdmitted = 64
+
+func readAccess(path string) []aclEntry {
+	stored := make([]byte, 64<<10) // the kernel's limit
 	n, err := unix.Lgetxattr(path, aclAttribute, stored)
 	if err != nil || n < aclHeader {
 		return nil
 	}
 	entries := make([]aclEntry, (n-aclHeader)/binary.Size(aclEntry{}))
 	_, _ = binary.Decode(stored[aclHeader:], binary.LittleEndian, entries) // they fit
-	for _, e := range entries {
+	return entries
+}
+
+func writeAccess(path string, entries []aclEntry) error {
+	stored, _ := binary.Append(binary.LittleEndian.AppendUint32(nil, aclVersion), binary.LittleEndian, entries) // the type is fixed
+	return unix.Setxattr(path, aclAttribute, stored, 0)
+}
+
+// admitted returns the users that the access list of a file names.
+func admitted(path string) (uids []uint32) {
+	for _, e := range readAccess(path) {
 		if e.Tag == tagUser {
 			uids = append(uids, e.ID)
 		}
@@ -43,9 +56,19 @@ func admitted(path string) (uids []uint32) {
 	return uids
 }
 
+// dismiss takes a user off the access list of a file.
+func dismiss(path string, uid uint32) error {
+	entries := readAccess(path)
+	names := func(e aclEntry) bool { return e.Tag == tagUser && e.ID == uid }
+	if !slices.ContainsFunc(entries, names) {
+		return nil
+	}
+	return writeAccess(path, slices.DeleteFunc(entries, names))
+}
+
 // Share lets users enter a directory of the node with the given permissions for others. Of the pool's accounts, it
-// admits only who, and those that it has admitted before. A closed directory stays closed to the host's other users
-// until who is one of them, or a container, because those can change their user. Both p and who may be nil.
+// admits only who, and those in use that it has admitted before. A closed directory stays closed to the host's other
+// users until who is one of them, or a container, because those can change their user. Both p and who may be nil.
 func (p *Pool) Share(dir string, others fs.FileMode, who *Credentials) error {
 	if p == nil {
 		return os.Chmod(dir, 0o700|others<<3|others)
@@ -57,6 +80,10 @@ func (p *Pool) Share(dir string, others fs.FileMode, who *Credentials) error {
 		return err
 	}
 	uids, allow, outsiders := admitted(dir), uint16(others), uint16(others)
+	if len(uids) >= maxAdmitted {
+		inUse := p.idsInUse()
+		uids = slices.DeleteFunc(uids, func(uid uint32) bool { return !inUse[uid] })
+	}
 	if p.Has(who) {
 		uids, outsiders = append(uids, who.UID), uint16(info.Mode()&others)
 	}
@@ -117,8 +144,7 @@ func (p *Pool) setAccess(dir string, uids []uint32, allow, accounts, outsiders u
 	}
 	entries = append(entries, aclEntry{Tag: tagOwningGroup, Permissions: outsiders}, aclEntry{tagGroup, accounts, p.gid},
 		aclEntry{Tag: tagMask, Permissions: allow}, aclEntry{Tag: tagOther, Permissions: outsiders})
-	stored, _ := binary.Append(binary.LittleEndian.AppendUint32(nil, aclVersion), binary.LittleEndian, entries) // the type is fixed
-	return unix.Setxattr(dir, aclAttribute, stored, 0)
+	return writeAccess(dir, entries)
 }
 
 // Adopt gives the files in a directory to the user.

@@ -12,45 +12,54 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
+	"github.com/supnode/supnode/internal/host/appid"
 	"github.com/supnode/supnode/internal/host/durable"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// The script setup-accounts creates the users supnode-app1, supnode-app2, … and their common group.
-const (
-	userPrefix, poolGroup = "supnode-app", "supnode-apps"
-	// It asks for IDs in this range, by which a node recognizes the files of another host's accounts.
-	firstPoolID, lastPoolID = 60801, 61100
-)
+// poolGroup is the common group of all accounts, which the script setup-accounts creates.
+const poolGroup = "supnode-apps"
 
 // IsPoolID reports whether a user ID is that of an app's account on some host.
-func IsPoolID(uid uint32) bool { return firstPoolID <= uid && uid <= lastPoolID }
+func IsPoolID(uid uint32) bool {
+	return appid.First <= uid && uid <= appid.Last || firstNumberedID <= uid && uid <= lastNumberedID
+}
 
-// abandonWithin is how long an account stays taken after a start has asked for it. The preparation of a start that
-// was cancelled may still give files to the account.
+// abandonWithin is how long an account counts as in use after a start has asked for it. The preparation of a start
+// that was cancelled may still give files to the account.
 const abandonWithin = 10 * time.Second
 
-// Pool gives each app an account of its own. The file N.app in its directory names the app of account N, which
-// keeps that account until all others are taken and nothing of the app remains.
+// Host is what a Pool needs to know about its node.
+type Host struct {
+	Dir              string // of the homes and the records
+	Volumes, Uploads string // they may be empty
+	CanMount         bool   // so that commands can get the files of Entries
+	// GuardianIsCurrent reports whether the running guardian knows about those files.
+	GuardianIsCurrent func() bool
+}
+
+// Pool gives each app an account of its own, whose ID follows from the app's name. The file ID.name in its directory
+// records that name, so that a second name with the same ID is refused. An app with a record N.app keeps the
+// numbered account N instead.
 type Pool struct {
 	// ActiveApps returns the apps that have a command, which may have no process yet. Set it before the first start.
 	ActiveApps func() map[sup.Name]bool
 
-	dir    string
-	traces []string // globs of the files that accounts may own or be admitted to
-	gid    uint32   // of poolGroup
+	host   Host
+	gid    uint32 // of poolGroup
+	root   string // precedes the paths of the system; only tests set it
 	lookUp func(name string) (*user.User, error)
 
-	mu      sync.Mutex // also orders changes of access lists
-	numbers map[sup.Name]int
-	askedAt map[int]time.Time
+	mu        sync.Mutex // also orders changes of access lists
+	numbers   map[sup.Name]int
+	askedAt   map[sup.Name]time.Time
+	collected time.Time
 }
 
-// OpenPool opens the pool that is recorded in dir. traces are globs of further files that keep an account taken.
-func OpenPool(dir string, traces ...string) (*Pool, error) {
+// OpenPool opens the pool that is recorded in h.Dir.
+func OpenPool(h Host) (*Pool, error) {
 	gid, err := lookUpGroup(poolGroup)
 	if err != nil {
 		return nil, fmt.Errorf("the accounts of apps are missing; run /usr/share/supnode/setup-accounts: %w", err)
@@ -59,26 +68,12 @@ func OpenPool(dir string, traces ...string) (*Pool, error) {
 	if err != nil {
 		return nil, err
 	}
-	traces = append(traces, "/proc/[0-9]*", "/tmp/*", "/var/tmp/*", "/dev/shm/*", "/run/lock/*")
-	return openPool(dir, traces, uint32(id), user.Lookup)
+	return openPool(h, uint32(id), "/", user.Lookup)
 }
 
-func openPool(dir string, traces []string, gid uint32, lookUp func(string) (*user.User, error)) (*Pool, error) {
-	p := &Pool{dir: dir, traces: traces, gid: gid, lookUp: lookUp, numbers: map[sup.Name]int{}, askedAt: map[int]time.Time{}}
-	entries, err := os.ReadDir(dir)
-	for _, e := range entries {
-		number, isRecord := strings.CutSuffix(e.Name(), ".app")
-		n, notNumber := strconv.Atoi(number)
-		if !isRecord || notNumber != nil {
-			continue
-		}
-		app, err := os.ReadFile(filepath.Join(dir, e.Name()))
-		if err != nil {
-			return nil, err
-		}
-		p.numbers[sup.Name(strings.TrimSpace(string(app)))] = n
-	}
-	return p, err
+func openPool(h Host, gid uint32, root string, lookUp func(string) (*user.User, error)) (*Pool, error) {
+	numbers, err := readNumbers(h.Dir)
+	return &Pool{host: h, gid: gid, root: root, lookUp: lookUp, numbers: numbers, askedAt: map[sup.Name]time.Time{}}, err
 }
 
 // Has reports whether credentials are those of one of the pool's accounts. Both may be nil.
@@ -86,24 +81,21 @@ func (p *Pool) Has(c *Credentials) bool {
 	return p != nil && c != nil && slices.Contains(c.Groups, p.gid)
 }
 
-func (p *Pool) user(n int) (*user.User, error) { return p.lookUp(userPrefix + strconv.Itoa(n)) }
-
 // userOf returns the account of an app, whose home it creates. Without an app, as in a preflight check, it returns
 // any account and changes nothing.
-func (p *Pool) userOf(app sup.Name) (_ *user.User, err error) {
+func (p *Pool) userOf(app sup.Name) (u *user.User, err error) {
 	if app == "" {
-		return p.user(1)
+		return p.derivedUser(appid.First), nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	n := p.numbers[app]
-	if n == 0 {
-		if n, err = p.assign(app); err != nil {
-			return nil, err
-		}
+	p.askedAt[app] = time.Now()
+	p.collect()
+	if p.numbers[app] == 0 && (p.hasName(app) || p.canDerive()) {
+		u, err = p.derive(app)
+	} else {
+		u, err = p.number(app)
 	}
-	p.askedAt[n] = time.Now()
-	u, err := p.user(n)
 	if err != nil {
 		return nil, err
 	}
@@ -115,60 +107,95 @@ func (p *Pool) userOf(app sup.Name) (_ *user.User, err error) {
 	return u, os.Lchown(u.HomeDir, uid, gid)
 }
 
-// assign records the account of a new app. It prefers one that no app has had.
-func (p *Pool) assign(app sup.Name) (int, error) {
-	apps, traced := map[int]sup.Name{}, p.tracedIDs()
-	for other, n := range p.numbers {
-		apps[n] = other
-	}
-	size, active := 0, p.ActiveApps()
-	for _, reuse := range []bool{false, true} {
-		for n := 1; ; n++ {
-			if apps[n] != "" && !reuse {
-				continue
-			}
-			u, err := p.user(n)
-			if errors.As(err, new(user.UnknownUserError)) {
-				size = n - 1
-				break
-			} else if err != nil {
-				return 0, err
-			}
-			mayStart := active[apps[n]] || time.Since(p.askedAt[n]) < abandonWithin
-			if files, _ := os.ReadDir(u.HomeDir); len(files) > 0 || traced[u.Uid] || mayStart {
-				continue
-			}
-			if err := durable.WriteFile(filepath.Join(p.dir, strconv.Itoa(n)+".app"), []byte(app+"\n")); err != nil {
-				return 0, err
-			}
-			delete(p.numbers, apps[n])
-			p.numbers[app] = n
-			return n, nil
-		}
-	}
-	return 0, fmt.Errorf("all %d accounts for apps on this node are taken; to free one, delete the volumes of a removed app, "+
-		"and its home in %s", size, p.dir)
+func (p *Pool) derivedUser(id uint32) *user.User {
+	text := fmt.Sprint(id)
+	return &user.User{Username: derivedPrefix + text, Uid: text, Gid: text, HomeDir: filepath.Join(p.host.Dir, text)}
 }
 
-// tracedIDs returns the users that have a process or a file, or are admitted to a directory.
-func (p *Pool) tracedIDs() map[string]bool {
-	ids := map[string]bool{}
-	for _, glob := range p.traces {
-		paths, _ := filepath.Glob(glob) // the globs are valid
-		for _, path := range paths {
-			info, err := os.Lstat(path)
-			if err != nil {
-				continue
-			}
-			owner := info.Sys().(*syscall.Stat_t).Uid
-			ids[fmt.Sprint(owner)] = true
-			if owner != 0 { // an app can put any user on the list of its own directory
-				continue
-			}
-			for _, uid := range admitted(path) {
-				ids[fmt.Sprint(uid)] = true
-			}
+func (p *Pool) nameFile(id uint32) string { return filepath.Join(p.host.Dir, fmt.Sprint(id, ".name")) }
+
+// nameOf returns the app that has had an ID on this host, or "".
+func (p *Pool) nameOf(id uint32) (sup.Name, error) {
+	text, err := os.ReadFile(p.nameFile(id))
+	if errors.Is(err, os.ErrNotExist) {
+		return "", nil
+	}
+	return sup.Name(strings.TrimSpace(string(text))), err
+}
+
+func (p *Pool) hasName(app sup.Name) bool {
+	recorded, _ := p.nameOf(appid.Of(string(app))) // derive reports an error
+	return recorded == app
+}
+
+// derive records and publishes the account that follows from an app's name.
+func (p *Pool) derive(app sup.Name) (*user.User, error) {
+	id := appid.Of(string(app))
+	u := p.derivedUser(id)
+	recorded, err := p.nameOf(id)
+	switch {
+	case err != nil:
+	case recorded == "":
+		err = durable.WriteFile(p.nameFile(id), []byte(app+"\n"))
+	case recorded != app:
+		err = fmt.Errorf("the name %s leads to the user ID %d, which another app has had on this node; rename the app, "+
+			"or delete that app's files and then %s and %s", app, id, u.HomeDir, p.nameFile(id))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return u, p.publish(u)
+}
+
+// canDerive reports whether the host has the derived IDs, which an unprivileged LXC container does not, and whether
+// programs would find their entries.
+func (p *Pool) canDerive() bool {
+	findsEntries := p.host.GuardianIsCurrent() && (p.host.CanMount || p.usesUserDB())
+	return findsEntries && p.mapsDerivedIDs("uid_map") && p.mapsDerivedIDs("gid_map")
+}
+
+func (p *Pool) mapsDerivedIDs(file string) bool {
+	text, err := os.ReadFile(filepath.Join(p.root, "proc/self", file))
+	for line := range strings.Lines(string(text)) {
+		var first, outside, count uint64
+		_, _ = fmt.Sscan(line, &first, &outside, &count) // a count of 0 maps nothing
+		if first <= uint64(appid.First) && uint64(appid.Last) < first+count {
+			return true
+		}
+	}
+	return errors.Is(err, os.ErrNotExist) // the kernel has no user namespaces
+}
+
+// appsInUse returns the apps that have a command or may be about to get one. It requires p.mu.
+func (p *Pool) appsInUse() map[sup.Name]bool {
+	apps := map[sup.Name]bool{}
+	for app := range p.ActiveApps() {
+		apps[app] = true
+	}
+	for app, at := range p.askedAt {
+		if time.Since(at) < abandonWithin {
+			apps[app] = true
+		} else {
+			delete(p.askedAt, app)
+		}
+	}
+	return apps
+}
+
+// idsInUse returns the user IDs of appsInUse.
+func (p *Pool) idsInUse() map[uint32]bool {
+	ids := map[uint32]bool{}
+	for app := range p.appsInUse() {
+		if n := p.numbers[app]; n == 0 {
+			ids[appid.Of(string(app))] = true
+		} else if u, err := p.numberedUser(n); err == nil {
+			ids[idOf(u)] = true
 		}
 	}
 	return ids
+}
+
+func idOf(u *user.User) uint32 {
+	id, _ := strconv.ParseUint(u.Uid, 10, 32) // it is numeric on Linux
+	return uint32(id)
 }

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"os/user"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -36,19 +37,35 @@ func newTestHost(t *testing.T) testHost {
 	return h
 }
 
-// open is a start of the node.
+// open is a start of the node in an unprivileged LXC container, where apps get the numbered accounts.
 func (h testHost) open() *Pool {
-	p, err := openPool(h.dir, []string{h.dir + "/files/*"}, firstPoolID-1, func(name string) (*user.User, error) {
-		n, _ := strconv.Atoi(strings.TrimPrefix(name, userPrefix))
+	h.write("proc/self/uid_map", "0 100000 65536\n")
+	return h.openWith(Host{CanMount: true})
+}
+
+func (h testHost) openWith(host Host) *Pool {
+	h.write("etc/passwd", "root:x:0:0::/root:/bin/sh")
+	h.write("etc/group", "root:x:0:\n")
+	host.Dir, host.Volumes, host.Uploads = h.dir, h.dir+"/volumes", h.dir+"/files"
+	if host.GuardianIsCurrent == nil {
+		host.GuardianIsCurrent = func() bool { return true }
+	}
+	p, err := openPool(host, firstNumberedID-1, h.dir, func(name string) (*user.User, error) {
+		n, _ := strconv.Atoi(strings.TrimPrefix(name, numberedPrefix))
 		if n > 3 {
 			return nil, user.UnknownUserError(name)
 		}
-		id := strconv.Itoa(firstPoolID + n - 1)
+		id := strconv.Itoa(firstNumberedID + n - 1)
 		return &user.User{Uid: id, Gid: id, Username: name, HomeDir: fmt.Sprint(h.dir, "/", n)}, nil
 	})
 	expect.NoError(h, err)
 	p.ActiveApps = func() map[sup.Name]bool { return nil }
 	return p
+}
+
+func (h testHost) write(name, text string) {
+	path := filepath.Join(h.dir, name)
+	expect.NoError(h, errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644)))
 }
 
 func (h testHost) credentials(p *Pool, app sup.Name) *Credentials {
@@ -65,31 +82,99 @@ func (h testHost) run(as *Credentials, script string) error {
 	return cmd.Run()
 }
 
-func TestAccountIsReusedOnlyWithoutFiles(t *testing.T) {
+// shopID must never change, because files on shared storage have it.
+const shopID = 2084219534
+
+func TestIDFollowsFromTheNameWhereProgramsFindIt(t *testing.T) {
+	oldGuardian := func() bool { return false }
+	for name, c := range map[string]struct {
+		host  Host
+		files map[string]string
+		want  uint32
+	}{
+		"a new host":         {Host{CanMount: true}, map[string]string{"proc/self/uid_map": "  0  0 4294967295\n", "1.app": "blog\n"}, shopID},
+		"a record of 0.13":   {Host{CanMount: true}, map[string]string{"2.app": "shop\n"}, 60802},
+		"a guardian of 0.13": {Host{CanMount: true, GuardianIsCurrent: oldGuardian}, nil, 60801},
+		"unprivileged LXC":   {Host{CanMount: true}, map[string]string{"proc/self/gid_map": "0 100000 65536\n"}, 60801},
+		"only nss-systemd":   {Host{}, map[string]string{"etc/nsswitch.conf": "passwd: files systemd\n"}, shopID},
+		"no way to an entry": {Host{}, map[string]string{"etc/nsswitch.conf": "passwd: files # systemd\n"}, 60801},
+		"a recorded name":    {Host{}, map[string]string{"2084219534.name": "shop\n"}, shopID},
+	} {
+		h := newTestHost(t)
+		for file, text := range c.files {
+			h.write(file, text)
+		}
+		if got := h.credentials(h.openWith(c.host), "shop").UID; got != c.want {
+			t.Errorf("%s: the app has the ID %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestHostRefusesASecondNameForAnID(t *testing.T) {
+	h := newTestHost(t)
+	h.credentials(h.openWith(Host{CanMount: true}), "app7764")
+	if u, err := h.openWith(Host{CanMount: true}).userOf("app14168"); err == nil || !strings.Contains(err.Error(), "2052943414") {
+		t.Errorf("userOf() = %v, %v, want a refusal that names the ID", u, err)
+	}
+}
+
+func TestJobsWithNamesOfTheirOwnUseNothingUp(t *testing.T) {
+	h := newTestHost(t)
+	synctest.Test(t, func(t *testing.T) {
+		h := testHost{t, h.dir}
+		p, bundle := h.openWith(Host{CanMount: true}), h.dir+"/files"
+		p.ActiveApps = func() map[sup.Name]bool { return map[sup.Name]bool{"shop": true} }
+		shop := h.credentials(p, "shop")
+		if err := p.Share(bundle, 0o5, shop); err != nil {
+			t.Skipf("needs access control lists: %v", err)
+		}
+		jobs := 2 * maxAdmitted
+		if machine.Integration {
+			jobs = 1000
+		}
+		for i := range jobs {
+			time.Sleep(6 * time.Second)
+			expect.NoError(t, p.Share(bundle, 0o5, h.credentials(p, sup.Name(fmt.Sprint("job", i)))))
+		}
+		if uids := admitted(bundle); len(uids) > maxAdmitted || !slices.Contains(uids, shop.UID) {
+			t.Errorf("the bundle admits %v, want at most %d users, among them %d", uids, maxAdmitted, shop.UID)
+		}
+		if entries, _ := filepath.Glob(h.dir + "/run/*/*.user"); len(entries) > 30 {
+			t.Errorf("/run has %d entries, want only those of recent jobs", len(entries))
+		}
+		passwd, _ := p.Entries(shop)
+		if text, err := os.ReadFile(passwd); !strings.Contains(string(text), "/bin/sh\nsupnode-2084219534:x:2084219534:") {
+			t.Errorf("the running app has the entries %q, %v", text, err)
+		}
+	})
+}
+
+func TestNumberedAccountPassesOnNoFiles(t *testing.T) {
 	h := newTestHost(t)
 	p := h.open()
-	a, b, c := h.credentials(p, "a"), h.credentials(p, "b"), h.credentials(p, "c")
-	refused := func(why string) {
-		t.Helper()
-		if _, err := p.userOf("d"); err == nil || !strings.Contains(err.Error(), "all 3 accounts") {
-			t.Fatalf("%s: got %v, want a refusal", why, err)
-		}
+	a, _, _ := h.credentials(p, "a"), h.credentials(p, "b"), h.credentials(p, "c")
+	if _, err := p.userOf("d"); err == nil || !strings.Contains(err.Error(), "all 3 accounts") {
+		t.Fatalf("while the apps are about to start, got %v, want a refusal", err)
 	}
-	refused("the apps are about to start")
-	expect.NoError(t, h.run(a, "touch 1/.npmrc"))
-	expect.NoError(t, os.Mkdir(h.dir+"/files/volume", 0o700))
-	expect.NoError(t, b.Adopt(h.dir+"/files/volume"))
-	expect.NoError(t, os.Mkdir(h.dir+"/files/bundle", 0o700))
-	if err := p.Share(h.dir+"/files/bundle", 0o5, c); err != nil {
+	expect.NoError(t, h.run(a, "echo token > 1/.npmrc"))
+	h.write("files/n1/tree/source", "")
+	expect.NoError(t, os.Chmod(h.dir+"/files/n1/tree", 0o700))
+	if err := p.Share(h.dir+"/files/n1/tree", 0o5, a); err != nil {
 		t.Skipf("needs access control lists: %v", err)
 	}
+	h.write("volumes/n1/b/data/copy/rows", "")
 	p = h.open()
-	refused("each app has left something")
-	expect.NoError(t, os.Remove(h.dir+"/files/volume"))
-	for _, p := range []*Pool{p, h.open()} {
-		if d, again := h.credentials(p, "d"), h.credentials(p, "c"); d.UID != b.UID || again.UID != c.UID {
-			t.Errorf("d has %d and c has %d, want %d and %d", d.UID, again.UID, b.UID, c.UID)
-		}
+	p.ActiveApps = func() map[sup.Name]bool { return map[sup.Name]bool{"c": true} }
+
+	d := h.credentials(p, "d")
+	if again := h.credentials(h.open(), "d"); d.UID != a.UID || again.UID != a.UID {
+		t.Fatalf("d has the IDs %d and %d, want %d, whose app has neither a command nor a volume", d.UID, again.UID, a.UID)
+	}
+	if h.run(d, "cat 1/.npmrc || cat retired/*/.npmrc || cat files/n1/tree/source") == nil {
+		t.Error("d reads a file of the account's former app")
+	}
+	if kept, _ := filepath.Glob(h.dir + "/retired/a-*/.npmrc"); len(kept) != 1 {
+		t.Error("the home of the former app is lost")
 	}
 }
 
@@ -219,7 +304,13 @@ func TestPoolNeverLeadsToRoot(t *testing.T) {
 			t.Errorf("exec.users %v: the default is %v, %v, want the app's account", allowed, who, err)
 		}
 	}
+	if who, _, err := (Allowed{}).Resolve(p, "a", Auto, ""); err != nil || !p.Has(who) {
+		t.Errorf("user: auto is %v, %v, want the app's account", who, err)
+	}
 	for pool, allowed := range map[*Pool]Allowed{nil: {Auto, "nobody"}, p: {"nobody"}} {
+		if who, _, err := allowed.Resolve(pool, "a", Auto, ""); err == nil {
+			t.Errorf("exec.users %v: user: auto is %v, want a refusal", allowed, who)
+		}
 		if _, env, err := allowed.Resolve(pool, "a", "", ""); err != nil || env[1] != "USER=nobody" {
 			t.Errorf("exec.users %v: the default is %v, %v, want nobody", allowed, env, err)
 		}

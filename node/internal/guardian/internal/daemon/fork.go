@@ -10,7 +10,6 @@ import (
 	"syscall"
 
 	"github.com/supnode/supnode/internal/host/hostmem"
-	"github.com/supnode/supnode/node/internal/guardian/internal/account"
 	"github.com/supnode/supnode/node/internal/guardian/internal/wire"
 	"golang.org/x/sys/unix"
 )
@@ -53,8 +52,10 @@ func (w *reaper) fork(s *wire.Spawn, fds []int) (pid int, err error) {
 			}
 		}
 	}
-	if s.User != nil && account.IsPoolID(s.User.UID) && !w.procHidesOthers {
-		defer hideProcesses()()
+	restore, err := w.enterMounts(s)
+	defer restore()
+	if err != nil {
+		return 0, err
 	}
 	attributes.Ptrace = s.OpenFiles > 0
 	defer w.score.raise()()

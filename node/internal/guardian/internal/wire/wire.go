@@ -96,6 +96,16 @@ type Spawn struct {
 	// Guest means that the program is no probe of the command Of, which may have many guests. It ends
 	// like a probe.
 	Guest bool `cbor:"312,keyasint,omitempty" since:"5"`
+	// Mounts is set for a command that runs under the account of its app.
+	Mounts *Mounts `cbor:"1720,keyasint,omitempty" since:"13,optional"`
+}
+
+// Mounts is how a command's view of the files differs from the host's.
+type Mounts struct {
+	Temp []string `cbor:"1,keyasint,omitempty"` // the directories that the user has to itself
+	// Passwd and Group replace the files of those names in /etc, unless they are empty.
+	Passwd string `cbor:"2,keyasint,omitempty"`
+	Group  string `cbor:"3,keyasint,omitempty"`
 }
 
 // User holds the credentials of a command.

@@ -1,0 +1,124 @@
+//go:build linux
+
+// Package apptmp gives each app temporary directories of its own. They are subdirectories of the host's, below a
+// closed parent, so they share the host's space and cleaning.
+package apptmp
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// Dirs lists the host's temporary directories.
+func Dirs() []string { return []string{"/tmp", "/var/tmp", "/dev/shm"} }
+
+const parentName = "supnode-apps"
+
+// Path returns where the host has the directory that a user sees as dir.
+func Path(dir string, uid uint32) string { return filepath.Join(dir, parentName, fmt.Sprint(uid)) }
+
+// Contains reports whether path is below a directory.
+func Contains(dir, path string) bool { return strings.HasPrefix(filepath.Clean(path), dir+"/") }
+
+// CleaningRules returns the lines of tmpfiles.d with which systemd ages only the contents of the directories.
+func CleaningRules() string {
+	var rules strings.Builder
+	for _, dir := range Dirs() {
+		fmt.Fprintf(&rules, "X %s\nX %[1]s/*\n", filepath.Join(dir, parentName))
+	}
+	return rules.String()
+}
+
+// Mount replaces dirs with those of a user, in the mount namespace of the calling thread. It skips a directory that
+// the host lacks or that is read-only.
+func Mount(dirs []string, uid uint32) error {
+	type pair struct{ source, target int }
+	var pairs []pair
+	// One directory may be a link into another, where the app could redirect a later lookup.
+	for _, dir := range dirs {
+		target, err := unix.Open(dir, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+		if errors.Is(err, unix.ENOENT) {
+			continue
+		} else if err != nil {
+			return &os.PathError{Op: "open", Path: dir, Err: err}
+		}
+		defer unix.Close(target)
+		source, err := openOwn(target, uid)
+		if errors.Is(err, unix.EROFS) {
+			continue
+		} else if err != nil {
+			return &os.PathError{Op: "create", Path: Path(dir, uid), Err: err}
+		}
+		defer unix.Close(source)
+		pairs = append(pairs, pair{source, target})
+	}
+	for _, p := range pairs {
+		const fd = "/proc/thread-self/fd/%d"
+		if err := unix.Mount(fmt.Sprintf(fd, p.source), fmt.Sprintf(fd, p.target), "", unix.MS_BIND, ""); err != nil {
+			return fmt.Errorf("mount a temporary directory: %w", err)
+		}
+	}
+	return nil
+}
+
+func openOwn(dir int, uid uint32) (int, error) {
+	parent, err := openDir(dir, parentName, 0o700)
+	if err != nil {
+		return -1, err
+	}
+	defer unix.Close(parent)
+	return openDir(parent, fmt.Sprint(uid), unix.S_ISVTX|0o777)
+}
+
+// openDir opens a directory of this process's user, which it creates if necessary. Anyone may have taken the name,
+// so it renames whatever else is there.
+func openDir(parent int, name string, mode uint32) (int, error) {
+	const attempts = 8
+	for range attempts {
+		if err := unix.Mkdirat(parent, name, 0o700); err != nil && !errors.Is(err, unix.EEXIST) {
+			return -1, err
+		}
+		fd, err := unix.Openat(parent, name, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+		if err == nil {
+			var stat unix.Stat_t
+			if unix.Fstat(fd, &stat) == nil && int(stat.Uid) == os.Geteuid() {
+				if stat.Mode&0o7777 != mode {
+					_ = unix.Fchmod(fd, mode) // the owner may do so
+				}
+				return fd, nil
+			}
+			unix.Close(fd)
+		} else if !errors.Is(err, unix.ENOTDIR) && !errors.Is(err, unix.ELOOP) && !errors.Is(err, unix.ENOENT) {
+			return -1, err
+		}
+		_ = unix.Renameat(parent, name, parent, name+".foreign-"+rand.Text()) // otherwise the next attempt fails too
+	}
+	return -1, unix.EEXIST
+}
+
+// RemoveEmpty deletes those of a user's directories that are empty. The user must have no command.
+func RemoveEmpty(uid uint32) {
+	forEach(uid, func(parent int, name string) { _ = unix.Unlinkat(parent, name, unix.AT_REMOVEDIR) })
+}
+
+// MoveAside keeps the files of a user from the next app that gets its ID.
+func MoveAside(uid uint32) {
+	forEach(uid, func(parent int, name string) { _ = unix.Renameat(parent, name, parent, name+".retired-"+rand.Text()) })
+}
+
+// forEach calls f with each parent that exists, and the name of the user's directory there.
+func forEach(uid uint32, f func(parent int, name string)) {
+	for _, dir := range Dirs() {
+		parent, err := unix.Open(filepath.Join(dir, parentName), unix.O_PATH|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+		if err == nil {
+			f(parent, fmt.Sprint(uid))
+			unix.Close(parent)
+		}
+	}
+}

@@ -1,0 +1,43 @@
+//go:build linux
+
+package apptmp
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/machine"
+)
+
+// Any user of the host can take the name of the parent first.
+func TestForeignParentIsNotUsed(t *testing.T) {
+	machine.NeedOtherUsers(t)
+	for name, plant := range map[string]func(path, elsewhere string) error{
+		"directory": func(path, _ string) error { return os.Mkdir(path, 0o777) },
+		"file":      func(path, _ string) error { return os.WriteFile(path, nil, 0o644) },
+		"link":      func(path, elsewhere string) error { return os.Symlink(elsewhere, path) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := machine.MountTmpfs(t, t.TempDir(), "mode=1777")
+			expect.NoError(t, unix.Mount("", dir, "", unix.MS_PRIVATE, ""))
+			parent := filepath.Join(dir, parentName)
+			expect.NoError(t, errors.Join(plant(parent, t.TempDir()), os.Lchown(parent, 4242, 4242)))
+
+			expect.NoError(t, Mount([]string{dir, dir + "/missing"}, 7))
+			expect.NoError(t, errors.Join(os.WriteFile(dir+"/export", nil, 0o644), unix.Unmount(dir, 0)))
+
+			var stat unix.Stat_t
+			if err := unix.Lstat(parent, &stat); err != nil || stat.Uid != 0 || stat.Mode != unix.S_IFDIR|0o700 {
+				t.Errorf("the parent has the owner %d and the mode %o, %v; want a closed directory of root", stat.Uid, stat.Mode, err)
+			}
+			if _, err := os.Stat(Path(dir, 7) + "/export"); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
