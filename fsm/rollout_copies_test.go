@@ -19,8 +19,8 @@ type story struct {
 
 // playStories starts the first manifest of each story on three nodes. To the commands of TestRules, a script adds
 // "deploy N" and "force N" for the manifest with that index, "scale SET COUNT", "roll", "cancel [ROLLOUT]" and
-// "until PATH", and the assertions "= WORKERS", "rollout STATUS", "says TEXT", "failed BOOL", "undo REVISION" and
-// "attempts COUNT".
+// "until PATH", and the assertions "= WORKERS", "rollout STATUS", "says TEXT", "failed BOOL", "undo REVISION",
+// "attempts COUNT" and "refused-scale SET COUNT".
 func playStories(t *testing.T, stories map[string]story) {
 	for name, s := range stories {
 		t.Run(name, func(t *testing.T) {
@@ -45,13 +45,14 @@ func (p *player) doInStory(t *testing.T, s story, order string) {
 			t.Fatalf("manifest %d is invalid: %v", n, invalid)
 		}
 		p.ask(Command{ApplyManifest: &ApplyManifest{Spec: spec, Force: verb == "force"}})
-	case "scale":
+	case "scale", "refused-scale":
 		set, _, _ := strings.Cut(rest, " ")
 		apply, refusal := resolveScale(p.s, &Scale{Set: key(appName, sup.ChildID(set)), Count: n})
-		if refusal != nil {
-			t.Fatalf("%s: %v", order, refusal)
+		if (refusal != nil) != (verb == "refused-scale") {
+			t.Fatalf("%s: the refusal is %v", order, refusal)
+		} else if refusal == nil {
+			p.ask(Command{ApplyManifest: apply})
 		}
-		p.ask(Command{ApplyManifest: apply})
 	case "roll":
 		p.ask(Command{RollingRestart: &RollingRestart{Supervisor: appName}})
 	case "cancel":
@@ -173,6 +174,9 @@ func TestFailedApplyStaysVisible(t *testing.T) {
 		"a scale hides nothing":   {manifests, fails + "scale web 3 | finish | rollout succeeded | failed true | undo 2 | attempts 1"},
 		"a restart hides nothing": {manifests, fails + "roll | finish | rollout succeeded | failed true | undo 2"},
 		"a rollback ends it":      {manifests, fails + "deploy 1 | finish | failed false | undo 1 | attempts 2"},
+		"a scale to one cannot leave two": {
+			[]string{site("web", "a", twice) + "," + plain("z", "a"), site("web", "a") + "," + plain("z", "b")},
+			"deploy 1 | until z | initfailed app/z no | finish | advance 1m | = web.2=a web=a z=a | refused-scale web 1 | scale web 3"},
 		"ten failures are kept": {manifests, strings.Repeat("deploy 2 | until web.1 | initfailed app/web.1 no | finish | ", 12) +
 			"attempts 10"},
 		"a cancellation names its rollout": {manifests,

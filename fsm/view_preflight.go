@@ -149,15 +149,15 @@ func (s *State) restartStarts(stopped []*Child, limit int) (starts []Start) {
 	return starts
 }
 
-// EmptiedSet returns a per-node set of a manifest that no node matches, and an active child with its ID that applying the
-// manifest would therefore stop. stopped is nil if there is none.
+// EmptiedSet returns a per-node set of a manifest that no node matches, and an active child with its ID, route or
+// published port that applying the manifest would therefore stop. stopped is nil if there is none.
 func (s *State) EmptiedSet(spec *sup.Spec) (set sup.Key, stopped *Child) {
 	for m := range levels(spec) {
 		for _, c := range m.Children {
 			if !declaresSet(c) || len(s.membersOf(c)) > 0 {
 				continue
 			}
-			if stopped = s.findRemoved(s.supervisors.Get(spec.Name), spec, m.Name, c.ID); stopped != nil {
+			if stopped = s.findRemoved(s.supervisors.Get(spec.Name), spec, m.Name, &c); stopped != nil {
 				return sup.Key{Supervisor: m.Name, Child: c.ID}, stopped
 			}
 		}
@@ -165,16 +165,17 @@ func (s *State) EmptiedSet(spec *sup.Spec) (set sup.Key, stopped *Child) {
 	return set, nil
 }
 
-// findRemoved returns an active worker below sv with the manifest ID id that is a child of supervisor n, or that the
-// manifest does not declare where it is now.
-func (s *State) findRemoved(sv *supervisor, manifest *sup.Spec, n sup.Name, id sup.ChildID) *Child {
+// findRemoved returns an active worker below sv that a set of supervisor n replaces. It has the route or published
+// port of the set, or it has its ID and does not stay where it is.
+func (s *State) findRemoved(sv *supervisor, manifest *sup.Spec, n sup.Name, set *sup.ChildSpec) *Child {
+	entrance := entranceOf(n, set)
+	isShared := func(e string) bool { return slices.Contains(entrance, e) }
+	hasID := func(spec sup.ChildSpec) bool { return spec.ManifestID() == set.ID }
 	for _, w := range s.currentWorkers(sv) {
-		if c := s.Child(w.key); w.spec.ManifestID() == id && !c.isDown() {
-			home := cmp.Or(nestedSpec(manifest, w.key.Supervisor), &sup.Spec{})
-			hasID := func(spec sup.ChildSpec) bool { return spec.ManifestID() == id }
-			if w.key.Supervisor == n || !slices.ContainsFunc(home.Children, hasID) {
-				return c
-			}
+		home := cmp.Or(nestedSpec(manifest, w.key.Supervisor), &sup.Spec{})
+		losesID := hasID(*w.spec) && (w.key.Supervisor == n || !slices.ContainsFunc(home.Children, hasID))
+		if c := s.Child(w.key); !c.isDown() && (losesID || slices.ContainsFunc(entranceOf(w.key.Supervisor, w.spec), isShared)) {
+			return c
 		}
 	}
 	return nil

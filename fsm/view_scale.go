@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -33,7 +34,7 @@ func (s *State) ScaleBase(c *Scale) (*ApplyManifest, *sup.Problem) {
 	if child := s.undeclaredInScale(c.Set.Supervisor, &apply.Spec); child != nil {
 		return nil, c.conflict("that would remove %s, which is not in the manifest; declare or terminate it first", child.Key)
 	}
-	if p := s.checkScaleDown(c); p != nil {
+	if p := cmp.Or(s.checkOtherForm(c), s.checkScaleDown(c)); p != nil {
 		return nil, p
 	}
 	if s.has(feature.PartialApplies) {
@@ -91,6 +92,20 @@ func (s *State) undeclaredInScale(n sup.Name, base *sup.Spec) *Child {
 			if !declared[child.Key] && !child.Spec.OneOff && !sv.record.hasTemplate() {
 				return child
 			}
+		}
+	}
+	return nil
+}
+
+// checkOtherForm refuses a scale to one replica or none while a failed apply has left a child with the set's ID beside
+// the set. The scale would leave it alone, and so more would run than the user has asked for.
+func (s *State) checkOtherForm(c *Scale) *sup.Problem {
+	if c.Count > 1 || c.Force || len(s.Replicas(c.Set)) == 0 {
+		return nil
+	}
+	for other := range s.supervisors.Get(c.Set.Supervisor).children.All() {
+		if other.Spec.ManifestID() == c.Set.Child && !belongsToSet(other.Key, c.Set) && !other.isDown() {
+			return c.conflict("a failed apply has left %s beside the set; apply a manifest or roll back first", other.Key)
 		}
 	}
 	return nil

@@ -8,8 +8,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// checkPerNodeSets refuses a per-node set that matches no node if it would replace a running child with its ID, as
-// after a mistyped tag. A new set may wait for its nodes.
+// checkPerNodeSets refuses a per-node set that matches no node if it would replace a running child with its ID or
+// route, as after a mistyped tag. A new set may wait for its nodes.
 func (r *candidate) checkPerNodeSets(context.Context) (p *sup.Problem) {
 	if r.Kind != fsm.IntentUpdate || !r.isWritten() {
 		return nil
