@@ -39,9 +39,15 @@ func (tx *txn) countGroupRestart(sv *supervisor, failed *Child) {
 		return
 	}
 	tx.editOp(sv).GroupRestarts++
-	if rec := sv.record; rec.isLooping() && rec.applying() && rec.rolling() && rec.Op.Next == nil {
-		p := groupLoops(sup.CodeInitFailed, rec.Name)
-		p.Child, p.Detail = failed.Key.Child, fmt.Sprintf("child %s keeps failing: %s", failed.Key, p.Detail)
+	rec := sv.record
+	if !rec.isLooping() || !rec.rolling() {
+		return
+	}
+	p := groupLoops(sup.CodeInitFailed, rec.Name)
+	p.Child, p.Detail = failed.Key.Child, fmt.Sprintf("child %s keeps failing: %s", failed.Key, p.Detail)
+	if rec.restarting() {
+		tx.failRollout(sv, p)
+	} else if rec.Op.Next == nil {
 		tx.editOp(sv).addFailure(p)
 		tx.recordFailedApply(rec.Name, p)
 		tx.answerApplyEarly(sv, failed, p, "; the group keeps restarting until you apply a correction or roll back")

@@ -143,7 +143,8 @@ func TestLastProvenCopyKeepsServing(t *testing.T) {
 		"a restart spares the last replica that runs": {[]string{site("web", "a", twice)},
 			"halt app/web.1 | finish | roll | finish | = web.1=a:stopped web.2=a | rollout failed"},
 		"a scale keeps the replica that is proven": {[]string{site("web", "a", twice), site("web", "b", twice)},
-			"deploy 1 | finish | advance 10s | cancel | finish | ended app/web.1 error | advance 2s | finish | scale web 1 | finish | = web.1=b web.2=a"},
+			"deploy 1 | finish | advance 10s | cancel | finish | ended app/web.1 error | advance 2s | finish | refused-scale web 1 | " +
+				"advance 10s | scale web 1 | finish | = web.1=b"},
 		"a restart waits for a sibling": {[]string{site("web", "a", twice, "'update': {'max_parallel': 2}")},
 			"roll | = web.1=a:stopping web.2=a | " + settles + "rollout succeeded"},
 		"the manifest accepts a gap": {[]string{site("web", "a", twice), site("web", "b", twice, "'update': {'max_parallel': 2}")},
@@ -162,6 +163,9 @@ func TestMovedChildNeverRunsTwice(t *testing.T) {
 			"deploy 1 | leader | = db=a:stopping sub/other=o | finish | = sub/db=a sub/other=o"},
 		"out of a supervisor": {[]string{inSub(other, db), db + "," + inSub(other)},
 			"deploy 1 | leader | = sub/db=a:stopping sub/other=o | finish | = db=a sub/other=o"},
+		"it stays if a newer apply takes over": {
+			[]string{inSub(db), plain("cache", "c", "'volumes': ['data'], 'selector': {'node': 'n3'}") + "," + db},
+			"deploy 1 | until db | running app/db | down n3 | deploy 1 | leader | = cache=c:disconnected db=a"},
 		"it returns if its successor fails": {[]string{inSub(other, db), db + "," + inSub(other)},
 			"deploy 1 | until db | initfailed app/db no | finish | = sub/db=a sub/other=o | rollout failed"},
 	})
@@ -194,6 +198,7 @@ func TestLoopingGroupHoldsUpNothing(t *testing.T) {
 			"deploy 1 | " + loops + "says restarted together | failed true | deploy 2 | finish | = sub/db=c sub/web=c | failed false"},
 		"its first start fails": {[]string{plain("other", "o"), plain("other", "o") + "," + group("b")},
 			"deploy 1 | " + strings.TrimSuffix(loops, "advance 1m | ") + "finish | says restarted together | = other=o"},
+		"its restart fails": {[]string{group("a")}, "roll | " + loops + "says restarted together"},
 		"a request behind it fails": {[]string{group("a")},
 			"ended app/sub/db error | ended app/sub/web shutdown | advance 1m | restart app/sub/web | " + loops + "says apply a correction"},
 	})

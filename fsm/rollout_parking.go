@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -57,7 +58,12 @@ func (tx *txn) undoUnpaired(sv *supervisor) bool {
 	if sv.record.Op.Undoing {
 		return false
 	}
-	for _, c := range sv.unpairedToUndo() {
+	undo := sv.unpairedToUndo()
+	// A newer apply does not wait for a lost node, so the parked children cannot return. The new ones then stay.
+	if tx.has(feature.LastCopy) && slices.ContainsFunc(sv.record.Queue, Queued.isApply) && slices.ContainsFunc(undo, tx.unreachable) {
+		return false
+	}
+	for _, c := range undo {
 		tx.editOp(sv).Undoing = true
 		tx.awaitStartInApply(sv, c)
 		c = sv.children.Get(c.Key.Child)

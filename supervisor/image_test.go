@@ -144,3 +144,12 @@ func TestContainerPortReplacesPort(t *testing.T) {
 		t.Errorf("SUPNODE_HOST_PORT = %q for the second replica, want 8001", a.Env["SUPNODE_HOST_PORT"])
 	}
 }
+
+func TestImageOverrideStaysInItsRepository(t *testing.T) {
+	for image, isValid := range map[Image]bool{"r.test/web:2": true, "r.test/other:2": false, "": false} {
+		s := Spec{Name: "shop", ImageOverrides: []ImageOverride{{Written: "r.test/web:1", Image: image}}}
+		if wrong := s.Validate(); (wrong == nil) != isValid {
+			t.Errorf("an override with %q: Validate() = %v, want valid: %t", image, wrong, isValid)
+		}
+	}
+}

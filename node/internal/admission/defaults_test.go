@@ -170,7 +170,7 @@ func TestNextApplyTakesTheNewDefaultsWithoutRestart(t *testing.T) {
 		"nested shutdown_timeout": {leaf().ShutdownTimeout(), sup.Duration(30e9)},
 		"init_timeout of the job": {w.child("job").InitTimeout(), sup.Duration(3600e9)},
 		"exceeded":                {w.state.Supervisor("shop").Spec.Intensity.Exceeded, sup.ExceededWait},
-		"nested exceeded":         {w.state.Supervisor("shop/tree").Spec.Intensity.Exceeded, sup.Exceeded("")},
+		"nested exceeded":         {w.state.Supervisor("shop/tree").Spec.Intensity.Exceeded, sup.ExceededWait},
 		"the deployed selector":   {w.state.Selector(w.child("web.1")).Kind, sup.SelectLocalFirst},
 		"the new selector":        {w.state.Selector(w.child("new.1")).Kind, sup.SelectSpread},
 	} {

@@ -78,7 +78,7 @@ var refusals = []refusal{
 var otherMethods = []string{
 	"add", "addKind", "object", "extraArg", "copiesOf", "isolateClaims", "refuseWorkerFields", // they serve other methods
 	"child", "flat", // they check the ID and the form of a child, and call the rules
-	"spec", "static", "simple", "spread", "origin", "backups", "backupPolicy", // they check the supervisor
+	"spec", "static", "simple", "spread", "origin", "imageOverrides", "backups", "backupPolicy", // they check the supervisor
 	"sets",   // it checks fields that JSON cannot set; TestEveryRouteRejectsCollidingIDs covers the IDs of replicas
 	"oneOff", // it applies only to start_child
 }
