@@ -121,7 +121,7 @@ func (s *State) awaitedCopyOf(svc service, sv *supervisor, c *Child, unresponsiv
 
 // removes reports whether c is a child of sv that the apply removes without a successor.
 func (sv *supervisor) removes(c *Child) bool {
-	return c.Key.Supervisor == sv.record.Name && sv.scalesDown(c)
+	return c.Key.Supervisor == sv.record.Name && sv.scalesDown(c) && c.Step.Heir == ""
 }
 
 // otherCopies yields the copies of a service outside c, some of them twice. The replicas of its own set come first,

@@ -145,6 +145,10 @@ func TestLastProvenCopyKeepsServing(t *testing.T) {
 		"a scale keeps the replica that is proven": {[]string{site("web", "a", twice), site("web", "b", twice)},
 			"deploy 1 | finish | advance 10s | cancel | finish | ended app/web.1 error | advance 2s | finish | refused-scale web 1 | " +
 				"advance 10s | scale web 1 | finish | = web.1=b"},
+		"a scale replaces the replicas that a failed rename has left": {
+			[]string{site("web", "a", "'count': 4", "'update': {'max_parallel': 3}"), site("www", "b", "'count': 4", "'update': {'max_parallel': 3}")},
+			"deploy 1 | finish | ended app/www.3 error | finish | ended app/www.1 error | ended app/www.2 error | scale web 2 | " +
+				settles + "rollout succeeded"},
 		"a restart waits for a sibling": {[]string{site("web", "a", twice, "'update': {'max_parallel': 2}")},
 			"roll | = web.1=a:stopping web.2=a | " + settles + "rollout succeeded"},
 		"the manifest accepts a gap": {[]string{site("web", "a", twice), site("web", "b", twice, "'update': {'max_parallel': 2}")},

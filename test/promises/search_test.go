@@ -17,7 +17,7 @@ var (
 	from    = flag.Uint64("from", machine.FirstSeed(), "the first seed")
 	seeds   = flag.Uint64("seeds", defaultSeeds(), "the number of stories")
 	shrinks = flag.Int("shrinks", 20, "how many stories to shrink for each kind of harm")
-	trace   = flag.Bool("trace", false, "print what happens in each shrunk story")
+	explain = flag.Bool("explain", false, "print what happens in each shrunk story")
 )
 
 // defaultSeeds returns the number of stories in the default tier, in the integration tier, or before a release.
@@ -63,7 +63,7 @@ func TestPromises(t *testing.T) {
 			continue
 		}
 		s = shrink(s, *h)
-		if *trace {
+		if *explain {
 			play(s, t.Logf)
 		}
 		if examples[*h] == nil {
