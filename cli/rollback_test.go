@@ -94,3 +94,21 @@ func TestRollbackFlagUndoesAReleaseWhoseRequestsFail(t *testing.T) {
 	}
 	s.Wait("v1 serves", func() bool { return s.get("n1", "/") == "200 v1" })
 }
+
+func TestRollbackFlagReturnsToTheDeployBeforeIt(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
+	t.Parallel()
+	s := startServer(t, "")
+	s.prints(0, "apply --watch 0 "+s.release("one"))
+	gated := s.write("gated.yaml", fmt.Sprintf(`{name: shop, children: [
+  {id: worker, command: /bin/sleep, args: [999], ready: {command: [test, -e, %s/gate]}, init_timeout: 1h}]}`, s.dir))
+	colleague := s.background(t.Context(), "apply --watch 0 "+gated)
+	s.eventuallyPrints("sup show shop", "apply running")
+	own := s.background(t.Context(), "apply --rollback "+s.release("bad"))
+	s.eventuallyPrints("sup show shop -o json", `"queued": 1`)
+	s.write("gate", "")
+	colleague()
+	if out := own(); !strings.Contains(out, "rolled back to revision 2") {
+		t.Errorf("the queued apply printed %q", out)
+	}
+}

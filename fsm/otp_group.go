@@ -49,7 +49,9 @@ func (tx *txn) countGroupRestart(sv *supervisor, failed *Child) {
 		tx.failRollout(sv, p)
 	} else if rec.Op.Next == nil {
 		tx.editOp(sv).addFailure(p)
-		tx.recordFailedApply(rec.Name, p)
+		if rec.Op.Scaled == nil {
+			tx.recordFailedApply(rec.Name, p)
+		}
 		tx.answerApplyEarly(sv, failed, p, "; the group keeps restarting until you apply a correction or roll back")
 	}
 }

@@ -119,7 +119,7 @@ func (tx *txn) beginStopPhase(sv *supervisor, op *Op, force bool) {
 		}
 	}
 	tx.pairLegacyHeirs(sv)
-	if p := sv.checkRelocations(); p != nil {
+	if p := tx.checkRelocations(sv); p != nil {
 		tx.failRollout(sv, p)
 	}
 }
@@ -296,6 +296,9 @@ func (s *State) resolveRollback(c *Rollback) (*ApplyManifest, *sup.Problem) {
 	spec, p := s.Manifest(c.Name, c.Revision)
 	if p != nil {
 		return nil, p
+	}
+	if rec := s.Supervisor(c.Name); rec != nil && rec.Spec.Origin != nil && s.has(feature.ExplicitProjects) {
+		spec.Origin = rec.Spec.Origin // it says who may deploy the app, and is no part of a release
 	}
 	return &ApplyManifest{Spec: spec, Home: s.Home(c.Name), IfMatch: c.IfMatch, Force: c.Force, Listening: c.Listening}, nil
 }

@@ -143,12 +143,14 @@ func TestLastProvenCopyKeepsServing(t *testing.T) {
 		"a restart spares the last replica that runs": {[]string{site("web", "a", twice)},
 			"halt app/web.1 | finish | roll | finish | = web.1=a:stopped web.2=a | rollout failed"},
 		"a scale keeps the replica that is proven": {[]string{site("web", "a", twice), site("web", "b", twice)},
-			"deploy 1 | finish | advance 10s | cancel | finish | ended app/web.1 error | advance 2s | finish | refused-scale web 1 | " +
-				"advance 10s | scale web 1 | finish | = web.1=b"},
+			"deploy 1 | finish | advance 10s | cancel | finish | ended app/web.1 error | advance 2s | finish | scale web 1 | finish | " +
+				"= web.1=b web.2=a | advance 10s | finish | = web.1=b"},
 		"a scale replaces the replicas that a failed rename has left": {
 			[]string{site("web", "a", "'count': 4", "'update': {'max_parallel': 3}"), site("www", "b", "'count': 4", "'update': {'max_parallel': 3}")},
 			"deploy 1 | finish | ended app/www.3 error | finish | ended app/www.1 error | ended app/www.2 error | scale web 2 | " +
 				settles + "rollout succeeded"},
+		"a queued bad release meets a reverted copy": {[]string{site("web", "a"), site("web", "b"), site("web", "b", twice)},
+			"deploy 1 | until web | deploy 2 | initfailed app/web no | until web.1 | initfailed app/web.1 no | finish | = web=a"},
 		"a restart waits for a sibling": {[]string{site("web", "a", twice, "'update': {'max_parallel': 2}")},
 			"roll | = web.1=a:stopping web.2=a | " + settles + "rollout succeeded"},
 		"the manifest accepts a gap": {[]string{site("web", "a", twice), site("web", "b", twice, "'update': {'max_parallel': 2}")},
@@ -170,6 +172,10 @@ func TestMovedChildNeverRunsTwice(t *testing.T) {
 		"it stays if a newer apply takes over": {
 			[]string{inSub(db), plain("cache", "c", "'volumes': ['data'], 'selector': {'node': 'n3'}") + "," + db},
 			"deploy 1 | until db | running app/db | down n3 | deploy 1 | leader | = cache=c:disconnected db=a"},
+		"an unrelated child of the same program is no move": {
+			[]string{inSub(other, plain("cleanup", "a")),
+				plain("cache", "a") + ", {'id': 'sub', 'after': ['cache'], 'supervisor': {'children': [" + other + "]}}"},
+			"deploy 1 | finish | = cache=a sub/other=o | rollout succeeded"},
 		"it returns if its successor fails": {[]string{inSub(other, db), db + "," + inSub(other)},
 			"deploy 1 | until db | initfailed app/db no | finish | = sub/db=a sub/other=o | rollout failed"},
 	})
@@ -212,7 +218,7 @@ func TestScriptsBehindAShellAreDifferentPrograms(t *testing.T) {
 	stores := func(version string, idsAndScripts ...string) string {
 		var children []string
 		for pair := range slices.Chunk(idsAndScripts, 2) {
-			children = append(children, plain(pair[0], "sh", fmt.Sprintf("'args': ['-c', '%s', '%s'], 'volumes': ['%s']", pair[1], version, pair[0])))
+			children = append(children, plain(pair[0], "sh", fmt.Sprintf("'args': ['-euo', 'pipefail', '-c', '%s', '%s'], 'volumes': ['%s']", pair[1], version, pair[0])))
 		}
 		return strings.Join(children, ",")
 	}

@@ -91,11 +91,12 @@ func (tx *txn) haltRollout(sv *supervisor, p *sup.Problem) {
 	}
 	r := tx.editRollout(sv)
 	r.Halted, r.Stepping = true, false
+	trials := map[sup.ChildID]bool{}
 	for _, c := range slices.Collect(sv.children.All()) {
 		if c.inStep(stepNested) {
 			tx.failRollout(tx.subtree(c), p)
 		} else if c.Step != nil {
-			needsTrial, previous := tx.needsTrial(sv, c), c.Step.Previous
+			needsTrial, previous := tx.needsTrial(sv, c, trials), c.Step.Previous
 			tx.discardStep(sv, c, p)
 			if needsTrial {
 				tx.continueTrial(sv, sv.children.Get(c.Key.Child), previous)

@@ -10,6 +10,9 @@ import (
 // New children normally start after the last turn. If the last copy of a service (rollout_copies.go) has no other
 // copy to wait for, the copies that the manifest adds start first instead. Op.Hastened lists them.
 
+// maxHastened bounds the replicas that start early for one turn. One proven copy is enough, and a set may have thousands.
+const maxHastened = 8
+
 // hastenCopies starts the other copies of a service, for which the turn of c waits, wherever the manifest has them.
 // It reports whether any are coming.
 func (tx *txn) hastenCopies(sv *supervisor, c *Child, svc service) bool {
@@ -33,7 +36,7 @@ func (tx *txn) hastenCopies(sv *supervisor, c *Child, svc service) bool {
 
 // hastenBelow does the work of hastenCopies for one level of the rollout and those below it.
 func (tx *txn) hastenBelow(sv *supervisor, last *Child, svc service) (isComing bool) {
-	heirs := map[sup.ChildID]bool{}
+	heirs, found := map[sup.ChildID]bool{}, 0
 	for c := range sv.children.All() {
 		switch {
 		case c.inStep(stepNested):
@@ -43,27 +46,28 @@ func (tx *txn) hastenBelow(sv *supervisor, last *Child, svc service) (isComing b
 		default:
 			heirs[c.Step.Heir] = true
 			next := sv.stepTarget(c)
-			if c.Key == last.Key || next == nil || !tx.canStartBeside(sv, next, last, svc) {
+			if found == maxHastened || c.Key == last.Key || next == nil || !tx.canStartBeside(sv, next, last, svc) {
 				continue
 			}
-			isComing = true
+			found++
 			if c.inStep(stepQueued) {
 				tx.hasten(sv, c.Key.Child)
 			}
 		}
 	}
 	if !sv.rollsOutManifest() {
-		return isComing
+		return isComing || found > 0
 	}
 	for _, spec := range sv.targetSpecs() {
-		if sv.children.Get(spec.ID) == nil && !heirs[spec.ID] && tx.canStartBeside(sv, &spec, last, svc) {
-			isComing = true
+		isCandidate := (found < maxHastened || spec.PerNode) && sv.children.Get(spec.ID) == nil && !heirs[spec.ID]
+		if isCandidate && tx.canStartBeside(sv, &spec, last, svc) {
+			found++
 			if !tx.awaitsClaim(sv, &spec) {
 				tx.hasten(sv, spec.ID)
 			}
 		}
 	}
-	return isComing
+	return isComing || found > 0
 }
 
 func (tx *txn) hasten(sv *supervisor, id sup.ChildID) {
@@ -117,7 +121,7 @@ func (sv *supervisor) waitsFor(spec *sup.ChildSpec, c *Child, visited map[sup.Ch
 	if slices.Contains(awaited, c.Spec.ManifestID()) || slices.Contains(awaited, c.Key.Child) {
 		return true
 	}
-	return slices.ContainsFunc(sv.targetSpecs(), func(other sup.ChildSpec) bool {
+	return len(awaited) > 0 && slices.ContainsFunc(sv.targetSpecs(), func(other sup.ChildSpec) bool {
 		return slices.Contains(awaited, other.ManifestID()) && sv.waitsFor(&other, c, visited)
 	})
 }

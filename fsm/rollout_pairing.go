@@ -173,8 +173,9 @@ func (s *State) markContinuedServices(sv *supervisor, removed, added []*unit) {
 			continue
 		}
 		svc := serviceOf(worker)
-		existsNow := sv.children.Get(worker.Key.Child) != nil || !isEmpty(s.otherCopies(svc, sv, worker))
-		if declared, parallel, _ := s.declaredCopies(svc); existsNow && declared > parallel {
+		own := sv.children.Get(worker.Key.Child)
+		servesNow := own != nil && s.serves(own) || !isEmpty(filtered(s.otherCopies(svc, sv, worker), s.serves))
+		if declared, parallel, _ := s.declaredCopies(svc); servesNow && declared > parallel {
 			u.partner = u
 		}
 	}

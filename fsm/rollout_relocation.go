@@ -25,7 +25,7 @@ func (s *State) findRelocations(sv *supervisor) (relocations []Relocation) {
 	pairUnits(removed, added, func(u *unit) []string { return u.claims }, onlyMatch)
 	pairUnits(removed, added, func(u *unit) []string { return u.program }, onlyMatch)
 	for _, old := range removed {
-		if old.partner == nil {
+		if old.partner == nil || old.first.spec.IsJob() != old.partner.first.spec.IsJob() {
 			continue
 		}
 		from, to := old.first.key, old.partner.first.key
@@ -133,21 +133,32 @@ func (sv *supervisor) branchesLeftFor(id sup.ChildID) (branches []sup.ChildID) {
 }
 
 // checkRelocations returns a problem if no order of the steps stops each relocated worker before its successor starts.
-func (sv *supervisor) checkRelocations() *sup.Problem {
-	n := sv.record.Name
+// If their IDs differ, they may be unrelated children of one image, so the apply continues without that order.
+func (tx *txn) checkRelocations(sv *supervisor) *sup.Problem {
 	for _, r := range sv.record.Op.Relocations {
-		from, to := sv.children.Get(branchOf(n, r.From)), branchOf(n, r.To)
-		if from == nil || !slices.Contains(sv.branchesLeftFor(to), from.Key.Child) || sv.stepTarget(from) == nil {
-			continue
-		}
-		destination := &Child{Key: sup.Key{Supervisor: n, Child: to}, Spec: sv.nextSpec(to)}
-		if sv.waitsFor(sv.stepTarget(from), destination, map[sup.ChildID]bool{}) {
+		from, to := branchOf(sv.record.Name, r.From), branchOf(sv.record.Name, r.To)
+		switch {
+		case !sv.waitsInCycle(from, to):
+		case r.From.Child != r.To.Child:
+			op := tx.editOp(sv)
+			op.Relocations = slices.DeleteFunc(slices.Clone(op.Relocations), func(other Relocation) bool { return other.From == r.From })
+		default:
 			return &sup.Problem{Code: sup.CodeConflict, Supervisor: r.From.Supervisor, Child: r.From.Child, Detail: fmt.Sprintf(
 				"%s must stop before it starts as %s, but the update of %s waits for %s; move it in an apply of its own",
-				r.From, r.To, from.Key, destination.Key)}
+				r.From, r.To, from, to)}
 		}
 	}
 	return nil
+}
+
+// waitsInCycle reports whether the child to waits for the step of the child from, which in turn waits for it.
+func (sv *supervisor) waitsInCycle(from, to sup.ChildID) bool {
+	if !slices.Contains(sv.branchesLeftFor(to), from) {
+		return false
+	}
+	target := sv.stepTarget(sv.children.Get(from))
+	destination := &Child{Key: sup.Key{Supervisor: sv.record.Name, Child: to}, Spec: sv.nextSpec(to)}
+	return target != nil && sv.waitsFor(target, destination, map[sup.ChildID]bool{})
 }
 
 // hasRelocated reports whether the parked child c is, or contains, a worker whose successor has stayed.

@@ -1,18 +1,28 @@
 package fsm
 
-import "slices"
+import (
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
 
 // A failure ends the steps of a rollout, and with them the chance to revert a replacement. That must not happen to
 // the last copy of a service before it is proven, or the failure of another child could leave a site with only a
 // crashing version. Such a copy keeps a finished step, and the apply ends after its trial (S54a).
 
 // needsTrial reports whether c, whose rollout is being halted, has yet to prove a version on which a service depends.
-func (s *State) needsTrial(sv *supervisor, c *Child) bool {
+// known has the answers for the manifest IDs that were looked up before.
+func (s *State) needsTrial(sv *supervisor, c *Child, known map[sup.ChildID]bool) bool {
 	if !s.isCopy(c) || c.Step.Previous == nil || c.Why == whyChange || c.hasDeferredStart() || !s.isOnTrial(sv, c) {
 		return false
 	}
-	others := s.otherCopies(serviceOf(c), sv, c)
-	return isEmpty(others) || s.siblingToAwait(c, nil, nil, others) != nil
+	needs, isKnown := known[c.Spec.ManifestID()]
+	if !isKnown {
+		others := s.otherCopies(serviceOf(c), sv, c)
+		needs = isEmpty(others) || s.siblingToAwait(c, nil, nil, others) != nil
+		known[c.Spec.ManifestID()] = needs
+	}
+	return needs
 }
 
 // isOnTrial reports whether the replacement c is starting, or serves but has yet to outlast its update.monitor.

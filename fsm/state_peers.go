@@ -37,16 +37,19 @@ func programOf(c *sup.ChildSpec) string {
 // interpreters matches the programs that say nothing about a service, because they only run a script.
 var interpreters = regexp.MustCompile(`^(a|ba|da|k|z)?sh$|^(python|pypy|ruby|perl|php|node|nodejs|deno|bun|java|env)[0-9.]*$`)
 
+// preambles matches what can come before a script: an option, the value of a shell's -o, the subcommand run, and a
+// variable for env.
+var preambles = regexp.MustCompile(`^(-.*|pipefail|errexit|nounset|xtrace|run|\w+=\S*)$`)
+
 // scriptOf returns the script of a command that is a shell or an interpreter, and otherwise "". That is its first
-// argument that is not an option, such as a file, a module or the text after -c.
+// argument that says what runs, such as a file, a module or the text after -c.
 func scriptOf(c *sup.ChildSpec) string {
 	command, _ := sup.ParseExecArgs(c.Args) // an invalid command does not start
 	if c.Behavior != sup.ExecBehavior || command.Image != "" || !interpreters.MatchString(path.Base(command.Command)) {
 		return ""
 	}
-	isOption := func(arg string) bool { return strings.HasPrefix(arg, "-") }
 	for _, arg := range command.Args {
-		if !isOption(arg) {
+		if !preambles.MatchString(arg) && !interpreters.MatchString(path.Base(arg)) {
 			return arg
 		}
 	}

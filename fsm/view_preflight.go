@@ -166,15 +166,16 @@ func (s *State) EmptiedSet(spec *sup.Spec) (set sup.Key, stopped *Child) {
 }
 
 // findRemoved returns an active worker below sv that a set of supervisor n replaces. It has the route or published
-// port of the set, or it has its ID and does not stay where it is.
+// port of the set. Or it does not stay where it is, and has the set's ID or is a per-node member with its program.
 func (s *State) findRemoved(sv *supervisor, manifest *sup.Spec, n sup.Name, set *sup.ChildSpec) *Child {
 	entrance := entranceOf(n, set)
 	isShared := func(e string) bool { return slices.Contains(entrance, e) }
-	hasID := func(spec sup.ChildSpec) bool { return spec.ManifestID() == set.ID }
 	for _, w := range s.currentWorkers(sv) {
-		home := cmp.Or(nestedSpec(manifest, w.key.Supervisor), &sup.Spec{})
-		losesID := hasID(*w.spec) && (w.key.Supervisor == n || !slices.ContainsFunc(home.Children, hasID))
-		if c := s.Child(w.key); !c.isDown() && (losesID || slices.ContainsFunc(entranceOf(w.key.Supervisor, w.spec), isShared)) {
+		id, home := w.spec.ManifestID(), cmp.Or(nestedSpec(manifest, w.key.Supervisor), &sup.Spec{})
+		isRelated := id == set.ID || w.spec.PerNode && programOf(w.spec) == programOf(set) && scriptOf(w.spec) == scriptOf(set)
+		hasID := func(spec sup.ChildSpec) bool { return spec.ManifestID() == id }
+		isReplaced := isRelated && (w.key.Supervisor == n && id == set.ID || !slices.ContainsFunc(home.Children, hasID))
+		if c := s.Child(w.key); !c.isDown() && (isReplaced || slices.ContainsFunc(entranceOf(w.key.Supervisor, w.spec), isShared)) {
 			return c
 		}
 	}

@@ -33,7 +33,8 @@ type Fallback struct {
 
 	deploy     *Deploy
 	revision   uint64
-	wasFailing map[string]bool // by the URL of a route
+	ahead      uint64          // the requests before the deploy, each of which may add a revision
+	wasFailing map[string]bool // by the URL of a route; nil if that is not known
 }
 
 // Prepare notes the state before a planned deploy of a manifest. It returns nil for a first apply, which has nothing
@@ -46,10 +47,15 @@ func (f Fallback) Prepare(ctx context.Context, sess *session.Session, d *Deploy,
 	if f.revision, err = lastRevision(ctx, sess, d.Supervisor); err != nil || f.revision == 0 {
 		return nil, err
 	}
-	f.deploy, f.wasFailing = d, map[string]bool{}
-	routes, _ := lookup.Routes(ctx, sess) // it warns of an error
-	for _, r := range routes {
-		f.wasFailing[r.URL] = r.Failure != ""
+	f.deploy, f.ahead = d, uint64(d.before.Queued)
+	if isRolling(d.before) {
+		f.ahead++
+	}
+	if routes, ok := lookup.Routes(ctx, sess); ok { // it warns of an error
+		f.wasFailing = map[string]bool{}
+		for _, r := range routes {
+			f.wasFailing[r.URL] = r.Failure != ""
+		}
 	}
 	d.overdueLimit = supervisor.Of(f.OverdueLimit)
 	for k, c := range manifest.Workers(d.Supervisor, supervisor.DeclaredWorkers) {
@@ -99,7 +105,8 @@ var (
 	errOvertaken = errors.New("another request has changed the app since; see `supnode history`")
 )
 
-// claim returns the etag that the deploy has left. A rollback on that condition cannot undo a later deploy.
+// claim returns the etag that the deploy has left. A rollback on that condition cannot undo a later deploy. If earlier
+// deploys have succeeded meanwhile, it also moves f.revision to the last of them.
 func (f *Fallback) claim(ctx context.Context, sess *session.Session, result error) (etag string, _ error) {
 	d := f.deploy
 	ans, err := sess.Do(ctx, httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "supervisors", string(d.Supervisor), "manifest"},
@@ -116,17 +123,20 @@ func (f *Fallback) claim(ctx context.Context, sess *session.Session, result erro
 	if err != nil {
 		return "", err
 	}
-	own := f.revision
+	base := revision // the one to which the deploy was applied, unless it has been overtaken
 	if result == nil {
-		own++
+		base--
 	}
 	hasBegun := s.Rollout != nil && (d.before.Rollout == nil || s.Rollout.ID != d.before.Rollout.ID)
 	switch {
-	case revision > own, s.Queued > 0, isRolling(s) && s.Rollout.ID != d.abandoned:
+	case base > f.revision+f.ahead, s.Queued > 0, isRolling(s) && s.Rollout.ID != d.abandoned:
 		return "", errOvertaken
-	case revision < own, result != nil && !hasBegun:
+	case base < f.revision, result != nil && !hasBegun:
 		return "", errUnchanged
+	case result != nil && base > f.revision && !s.ApplyFailed && !isRolling(s):
+		return "", errOvertaken
 	}
+	f.revision = base
 	return ans.Header.Get("ETag"), nil
 }
 
@@ -143,7 +153,8 @@ func (f *Fallback) watch(ctx context.Context, sess *session.Session) error {
 	for time.Now().Before(ends) && poll.Sleep(ctx, progressInterval) {
 		routes, _ := lookup.Routes(ctx, sess)
 		for _, r := range routes {
-			if r.Failure != "" && !f.wasFailing[r.URL] && f.deploy.startsReplicaOf(supervisor.Key{Supervisor: r.Supervisor, Child: r.Child}) {
+			hasBegunToFail := r.Failure != "" && f.wasFailing != nil && !f.wasFailing[r.URL]
+			if hasBegunToFail && f.deploy.startsReplicaOf(supervisor.Key{Supervisor: r.Supervisor, Child: r.Child}) {
 				return fmt.Errorf("requests to %s have begun to fail: %s", r.URL, eventline.Printable(r.Failure))
 			}
 		}

@@ -32,7 +32,8 @@ func TestManifestOfAnotherRepositoryCannotReplaceAnApp(t *testing.T) {
 	refused("a stopped app")
 
 	w.deploy(w.applyFrom(sup.Origin{Remote: dentist.Remote, Confirmed: true}))
-	w.wantRefusal("the confirmed repository", w.applyFrom(dentist))
+	w.deploy(fsm.Command{Rollback: &fsm.Rollback{Name: "shop", Revision: 2}})
+	w.wantRefusal("the confirmed repository, also after a rollback", w.applyFrom(dentist))
 	w.wantRefusal("the first repository", w.applyFrom(florist))
 	w.wantRefusal("a third repository", w.applyFrom(sup.Origin{Remote: "git.test/baker"}), "--confirm-origin")
 }

@@ -10,6 +10,8 @@ func TestPerNodeSetWithoutNodesCannotReplaceRunningChildren(t *testing.T) {
 		w.wantRefusal(before, w.childOf(mistyped), "no node matches", "shop/db")
 	}
 	w := newWorld(t)
+	w.deploy(w.manifestOf(`"children": [{"id": "old", "command": "/db", "per_node": true}]`))
+	w.wantRefusal("a renamed set", w.childOf(mistyped), "would stop shop/old@")
 	w.deploy(w.manifestOf(`"children": [{"id": "other", "command": "/other", "publish": 8080}]`))
 	w.wantRefusal("a new set", w.childOf(mistyped))
 	w.wantRefusal("a renamed service", w.childOf(mistyped+`, "publish": 8080`), "would stop shop/other")

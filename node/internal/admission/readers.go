@@ -35,13 +35,15 @@ func (r *candidate) placeReaders(ctx context.Context) *sup.Problem {
 	if r.Kind == fsm.IntentAdd {
 		writers = slices.Concat(all, slices.SortedFunc(maps.Values(r.deployed()), compareKeys))
 	}
+	writers = slices.DeleteFunc(slices.Clone(writers), func(d declaration) bool { return !d.writesOnOneNode() })
+	placed := map[sup.Key]sup.NodeName{} // the replicas of a set have one key
 	for _, d := range all {
 		if !d.couldMissData() {
 			continue
 		}
-		var node sup.NodeName
+		node, isPlaced := placed[d.key]
 		for _, writer := range writers {
-			if !feedsReader(writer, d) {
+			if isPlaced || !feedsReader(writer, d) {
 				continue
 			}
 			at := r.settleWriter(ctx, writer)
@@ -53,7 +55,7 @@ func (r *candidate) placeReaders(ctx context.Context) *sup.Problem {
 			}
 			node = cmp.Or(node, at)
 		}
-		if node != "" {
+		if placed[d.key] = node; node != "" {
 			d.spec.Imply(func(i *sup.Implied) { i.Node = node })
 		}
 	}
@@ -61,10 +63,13 @@ func (r *candidate) placeReaders(ctx context.Context) *sup.Problem {
 	return nil
 }
 
-// feedsReader reports whether a worker stays on one node, and writes to a host path that the reader mounts.
+func (d declaration) writesOnOneNode() bool {
+	return len(d.spec.HostData()) > 0 && !d.spec.OneOff && !d.spec.PerNode && (d.selector.Pinned() || d.spec.HasNamedVolume())
+}
+
+// feedsReader reports whether a worker writes to a host path that the reader mounts.
 func feedsReader(writer, reader declaration) bool {
-	staysOnOneNode := !writer.spec.PerNode && (writer.selector.Pinned() || writer.spec.HasNamedVolume())
-	return staysOnOneNode && !writer.spec.OneOff && slices.ContainsFunc(writer.spec.HostData(), func(written string) bool {
+	return slices.ContainsFunc(writer.spec.HostData(), func(written string) bool {
 		return overlapsAny(written, reader.spec.ReadHostData())
 	})
 }
