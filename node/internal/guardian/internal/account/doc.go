@@ -6,7 +6,7 @@
 //   - An app keeps a numbered account, supnode-appN, that its host has recorded. New apps get those
 //     too in an unprivileged LXC container, and where programs could not find the entry of a derived
 //     ID. Once all 300 are taken, a new app gets one that has neither commands nor volumes, whose home
-//     moves to the directory "retired".
+//     moves to the directory "retired". A host that only lacks a current guardian reuses none.
 //   - About 500 apps on one host can run the same bundle at the same time.
 //   - The commands of these accounts see no processes of other users, from Linux 5.8 on.
 //   - The file system of exec.uploads must support POSIX access control lists.

@@ -26,6 +26,9 @@ const (
 	firstNumberedID, lastNumberedID = 60801, 61100
 )
 
+var errOldGuardian = errors.New("all numbered accounts for apps on this node are taken, and its guardian " +
+	"is too old for other accounts; run \"systemctl restart supnode\" on its host")
+
 // readNumbers reads the records N.app.
 func readNumbers(dir string) (map[sup.Name]int, error) {
 	numbers := map[sup.Name]int{}
@@ -66,7 +69,8 @@ func (p *Pool) number(app sup.Name) (*user.User, error) {
 }
 
 // freeNumber returns an account that no app has had. Otherwise it retires that of an app which has neither commands
-// nor volumes here, if possible one with an empty home.
+// nor volumes here, if possible one with an empty home. The next app can read what the former has left elsewhere,
+// so a host that only waits for a new guardian retires none.
 func (p *Pool) freeNumber() (n int, former sup.Name, err error) {
 	apps := map[int]sup.Name{}
 	for app, n := range p.numbers {
@@ -91,6 +95,9 @@ func (p *Pool) freeNumber() (n int, former sup.Name, err error) {
 		default:
 			withFiles = append(withFiles, n)
 		}
+	}
+	if p.canDerive() {
+		return 0, "", errOldGuardian
 	}
 	idle := append(withEmptyHome, withFiles...)
 	if len(idle) == 0 {

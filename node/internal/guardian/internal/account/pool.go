@@ -91,10 +91,13 @@ func (p *Pool) userOf(app sup.Name) (u *user.User, err error) {
 	defer p.mu.Unlock()
 	p.askedAt[app] = time.Now()
 	p.collect()
-	if p.numbers[app] == 0 && (p.hasName(app) || p.canDerive()) {
+	if p.numbers[app] == 0 && (p.hasName(app) || p.host.GuardianIsCurrent() && p.canDerive()) {
 		u, err = p.derive(app)
 	} else {
 		u, err = p.number(app)
+	}
+	if errors.Is(err, errOldGuardian) && p.usesUserDB() { // only static programs lack their entry
+		u, err = p.derive(app)
 	}
 	if err != nil {
 		return nil, err
@@ -148,9 +151,9 @@ func (p *Pool) derive(app sup.Name) (*user.User, error) {
 }
 
 // canDerive reports whether the host has the derived IDs, which an unprivileged LXC container does not, and whether
-// programs would find their entries.
+// programs would find their entries under a current guardian.
 func (p *Pool) canDerive() bool {
-	findsEntries := p.host.GuardianIsCurrent() && (p.host.CanMount || p.usesUserDB())
+	findsEntries := p.host.CanMount || p.usesUserDB()
 	return findsEntries && p.mapsDerivedIDs("uid_map") && p.mapsDerivedIDs("gid_map")
 }
 

@@ -110,6 +110,21 @@ func TestIDFollowsFromTheNameWhereProgramsFindIt(t *testing.T) {
 	}
 }
 
+func TestUpgradeInPlaceGivesNoAccountToASecondApp(t *testing.T) {
+	h := newTestHost(t)
+	for n := 1; n <= 3; n++ {
+		h.write(fmt.Sprint(n, ".app"), fmt.Sprintln("removed", n))
+	}
+	p := h.openWith(Host{CanMount: true, GuardianIsCurrent: func() bool { return false }})
+	if u, err := p.userOf("shop"); err == nil || !strings.Contains(err.Error(), "systemctl restart supnode") {
+		t.Errorf("without nss-systemd, userOf() = %v, %v, want the advice to restart the service", u, err)
+	}
+	h.write("etc/nsswitch.conf", "passwd: files systemd\n")
+	if got := h.credentials(p, "shop").UID; got != shopID {
+		t.Errorf("with nss-systemd, the app has the ID %d, want %d", got, shopID)
+	}
+}
+
 func TestHostRefusesASecondNameForAnID(t *testing.T) {
 	h := newTestHost(t)
 	h.credentials(h.openWith(Host{CanMount: true}), "app7764")
