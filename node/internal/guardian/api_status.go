@@ -15,13 +15,13 @@ import (
 
 // Health returns the runner's current status.
 func (r *Runner) Health() Health {
+	sharedTemp := r.config.mounts.sharedTemp() // takes r.mu
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	h := Health{Alive: r.guardian != nil, Fenced: r.fencedAt != 0, Commands: len(r.tasks), MemoryWarning: r.cgroups.ReserveWarning()}
-	if m := r.config.mounts; m != nil {
-		h.SharedTemp = m.problem
+	return Health{
+		Alive: r.guardian != nil, Fenced: r.fencedAt != 0, Commands: len(r.tasks),
+		MemoryWarning: r.cgroups.ReserveWarning(), SharedTemp: sharedTemp,
 	}
-	return h
 }
 
 // GuardianVersion returns the format.Version of the binary that started the guardian, or 0 while the

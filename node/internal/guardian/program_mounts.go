@@ -39,6 +39,18 @@ func (a Accounts) probeMounts() *appMounts {
 // available reports whether commands get their mounts. m may be nil.
 func (m *appMounts) available() bool { return m != nil && m.work && m.guardianKnows() }
 
+// sharedTemp returns why apps share temporary directories, or "". m may be nil.
+func (m *appMounts) sharedTemp() string {
+	switch {
+	case m == nil:
+		return ""
+	case m.work && !m.guardianKnows():
+		return "apps can read each other's files in /tmp, /var/tmp and /dev/shm until you restart the node's service, " +
+			"because its guardian runs an earlier release"
+	}
+	return m.problem
+}
+
 // mounts returns nil unless a command runs under its app's account, and the node can mount.
 func (p Program) mounts(c Config, who *account.Credentials) *wire.Mounts {
 	isNamed := p.User != "" && p.User != account.Auto

@@ -49,8 +49,8 @@ func (p Program) user(c Config, k sup.Key) (*account.Credentials, []string, erro
 	if p.Image != "" {
 		return nil, nil, nil
 	}
-	if p.User == account.Auto && c.mounts != nil && !c.mounts.work {
-		return nil, nil, errors.New("user: auto is refused, since " + c.mounts.problem)
+	if p.User == account.Auto && c.mounts != nil && !c.mounts.available() {
+		return nil, nil, errors.New("user: auto is refused, since " + c.mounts.sharedTemp())
 	}
 	app := fsm.TopLevel(k.Supervisor)
 	if app != "" {
