@@ -18,7 +18,11 @@ import (
 // Dirs lists the host's temporary directories.
 func Dirs() []string { return []string{"/tmp", "/var/tmp", "/dev/shm"} }
 
-const parentName = "supnode-apps"
+const (
+	parentName = "supnode-apps"
+	// standInOptions are those of the tmpfs that stands in for a directory on a full file system.
+	standInOptions = "mode=1777,size=64m,nr_inodes=16k"
+)
 
 // Path returns where the host has the directory that a user sees as dir.
 func Path(dir string, uid uint32) string { return filepath.Join(dir, parentName, fmt.Sprint(uid)) }
@@ -36,10 +40,12 @@ func CleaningRules() string {
 }
 
 // Mount replaces dirs with those of a user, in the mount namespace of the calling thread. It skips a directory that
-// the host lacks or that is read-only.
+// the host lacks or that is read-only. Where there is no room for the user's directory, the namespace gets a small
+// one in memory, so that a full /tmp keeps no command from starting.
 func Mount(dirs []string, uid uint32) error {
 	type pair struct{ source, target int }
 	var pairs []pair
+	var full []int
 	// One directory may be a link into another, where the app could redirect a later lookup.
 	for _, dir := range dirs {
 		target, err := unix.Open(dir, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
@@ -52,14 +58,22 @@ func Mount(dirs []string, uid uint32) error {
 		source, err := openOwn(target, uid)
 		if errors.Is(err, unix.EROFS) {
 			continue
+		} else if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
+			full = append(full, target)
+			continue
 		} else if err != nil {
 			return &os.PathError{Op: "create", Path: Path(dir, uid), Err: err}
 		}
 		defer unix.Close(source)
 		pairs = append(pairs, pair{source, target})
 	}
+	const fd = "/proc/thread-self/fd/%d"
+	for _, target := range full {
+		if err := unix.Mount("tmpfs", fmt.Sprintf(fd, target), "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, standInOptions); err != nil {
+			return fmt.Errorf("replace a full temporary directory: %w", err)
+		}
+	}
 	for _, p := range pairs {
-		const fd = "/proc/thread-self/fd/%d"
 		if err := unix.Mount(fmt.Sprintf(fd, p.source), fmt.Sprintf(fd, p.target), "", unix.MS_BIND, ""); err != nil {
 			return fmt.Errorf("mount a temporary directory: %w", err)
 		}

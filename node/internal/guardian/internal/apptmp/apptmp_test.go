@@ -41,3 +41,21 @@ func TestForeignParentIsNotUsed(t *testing.T) {
 		})
 	}
 }
+
+func TestFullDirectoryIsStillReplaced(t *testing.T) {
+	machine.NeedOtherUsers(t)
+	dir := machine.MountTmpfs(t, t.TempDir(), "mode=1777,nr_inodes=2")
+	expect.NoError(t, unix.Mount("", dir, "", unix.MS_PRIVATE, ""))
+	expect.NoError(t, os.WriteFile(dir+"/of-the-host", nil, 0o644))
+	if err := os.Mkdir(dir+"/more", 0o700); !errors.Is(err, unix.ENOSPC) {
+		t.Skipf("needs a tmpfs that limits its inodes: %v", err)
+	}
+
+	expect.NoError(t, Mount([]string{dir}, 7))
+	defer func() { expect.NoError(t, unix.Unmount(dir, 0)) }()
+
+	if files, err := os.ReadDir(dir); len(files) != 0 || err != nil {
+		t.Errorf("the app sees %v, %v, want an empty directory", files, err)
+	}
+	expect.NoError(t, os.WriteFile(dir+"/export", nil, 0o644))
+}
