@@ -29,6 +29,9 @@ supnode nodes drain n1 --wait
 sed '$d' shop.yaml | supnode apply -
 supnode exec shop/db -- id -un | has supnode
 
+on 2 /usr/share/supnode/setup-accounts --convert | has 'nothing to convert'
+on 2 test ! -e /etc/systemd/system/supnode.service.d/accounts.conf
+
 # n2 gets accounts, and the record with which release 0.13 has numbered the app. The volume follows the app.
 on 2 sh -ec '/usr/share/supnode/setup-accounts; echo shop > /var/lib/supnode-apps/1.app; systemctl restart supnode'
 await 'supnode exec shop/db -- id -un | grep -x supnode-app1'
@@ -97,4 +100,5 @@ on 2 sh -ec 'printf "[Service]\nCapabilityBoundingSet=~CAP_SYS_ADMIN\n" > /etc/s
 await 'supnode status | has "apps can read each other"'
 await 'supnode run "try$RANDOM" --wait --node n2 -- id -un | has supnode-app'
 exits 1 supnode run strict --wait --node n2 --user auto -- true | has 'user: auto is refused'
+exits 1 on 2 /usr/share/supnode/setup-accounts --convert | has 'install nss-systemd'
 echo passed
