@@ -34,7 +34,7 @@ func TestReleasedSnippetsCompile(t *testing.T) {
 	t.Parallel()
 	release := releasedFiles(t, "README.md", "docs", "test/docs/testdata/guides")
 	var manual string
-	for _, page := range []string{"go-api", "durable-actors", "observe-actors", "local-node"} {
+	for _, page := range []string{"go-api", "durable-actors"} {
 		manual += read(t, filepath.Join(release, "docs/guides", page+".md"))
 	}
 	scripts := map[string]string{read(t, "testdata/released-snippets.sh"): read(t, filepath.Join(release, "README.md")) + manual}
@@ -47,7 +47,7 @@ func TestReleasedSnippetsCompile(t *testing.T) {
 		script = withExamples(t, script, codeBlock.FindAllStringSubmatch(page, -1), covered)
 		runGuideScript(t, script+"\n"+`go list -C "$ROOT" -export "$PWD/main.go"`)
 	}
-	elsewhere := []string{"identity.Adopt", "fsm.Command", "package main", "type tracer"} // the first two have upgrade steps
+	elsewhere := []string{"package main", "type tracer"}
 	for _, block := range codeBlock.FindAllStringSubmatch(manual, -1) {
 		if block[1] == "go" && !covered[block[2]] && !slices.ContainsFunc(elsewhere, func(s string) bool { return strings.Contains(block[2], s) }) {
 			t.Errorf("no program has this fragment:\n%s", block[2])
@@ -74,7 +74,9 @@ func TestUserOfTheLastReleaseUpgrades(t *testing.T) {
 	}
 	docs := filepath.Join(release, "docs")
 	hosts := tutorialSteps(t, "", "1 2 3 4 5", fmt.Sprintf(`PROGRAMS=%q NEW_PATH=$PATH; PATH=$PROGRAMS/old:$PATH`, programs))[:2]
+	releasedRecipes := recipes
+	releasedRecipes.docs = docs
 	runWithBucket(t, slices.Concat(hosts,
 		part{docs: docs, page: "start/tutorial.md", actions: "tutorial"}.steps(t), script("deploy"),
-		part{docs: docs, page: "guides/recipes.md"}.steps(t), script("upgrade")))
+		releasedRecipes.steps(t), script("upgrade")))
 }

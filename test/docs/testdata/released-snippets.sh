@@ -6,7 +6,6 @@ package main
 import (
 	"context"
 	"errors"
-	"runtime"
 	"slices"
 	"time"
 
@@ -32,15 +31,15 @@ var (
 	Pay     = actor.DefineCall[Payment, int]("pay")
 	Push    = actor.DefineCast[Line]("push")
 	sockets struct{ Send func(socket, text string) }
-	bcrypt  struct {
-		GenerateFromPassword func([]byte, int) ([]byte, error)
-		DefaultCost          int
-	}
 )
 
 $(example 'supnode.Main(counter)')
 $(example 'payUntilAnswered')
-$(example 'var slots')
+
+func adopt() error {
+	$(example 'node.Adopt')
+	return err
+}
 
 func handlers(ctx context.Context, n *node.Node, account *actor.Typed[*Account], gateway *actor.Typed[*struct{}]) (actor.Ref, error) {
 	$(example 'OnCall(account')

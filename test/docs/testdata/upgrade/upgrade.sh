@@ -1,4 +1,4 @@
-# Follows deploy.sh and the recipes. No step under "Before you upgrade" applies to these clusters.
+# Follows deploy.sh and the recipes. These clusters need no upgrade step but the conversion of accounts, at the end.
 visit() { command curl -fsS -m 30 --cacert root.pem --resolve shop.example.com:443:10.0.0.$1 "$2" > /dev/null; }
 until [ -e upgraded ]; do
   for i in 1 2 3; do
@@ -17,17 +17,17 @@ PATH=$PROGRAMS:$NEW_PATH
 for dir in cluster plain; do
   supnode nodes upgrade --context $dir --dir $dir
   supnode cluster upgrade --context $dir
-  supnode cluster show --context $dir | grep -E '^version +12'
+  supnode cluster show --context $dir | grep -E '^version +13'
 done
 test "$(pids)" = "$before"
 bank nodes upgrade --context bank --dir bank
 bank cluster upgrade --context bank
 bank_demo | has 'was 12000 cents, and is 12000 cents'
 
-# The unchanged files restart only the Compose service with an uploaded file, as the upgrade steps say.
+# The unchanged files restart nothing.
 supnode apply --context cluster shop.yaml blog/compose.yaml
 supnode apply db.yaml go.yaml python.yaml node.yaml nginx.yaml
-diff <(pids | grep -v blog/web) <(grep -v blog/web <<< "$before")
+diff <(pids) <(echo "$before")
 touch upgraded
 wait $traffic
 echo "$(wc -l < rounds) rounds of 10 requests"
