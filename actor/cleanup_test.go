@@ -73,7 +73,6 @@ func TestCleanupUnblocksReadersButWaitsForJobs(t *testing.T) {
 	for work, start := range map[time.Duration]func(*actor.Context, context.Context){
 		300 * time.Millisecond: func(*actor.Context, context.Context) {},
 		3 * time.Second:        func(_ *actor.Context, ctx context.Context) { actor.UntilKilled(ctx) },
-		4 * time.Second:        func(c *actor.Context, _ context.Context) { actor.UntilKilled(c) },
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r, connection := newRig(t), make(chan struct{})
@@ -96,6 +95,23 @@ func TestCleanupUnblocksReadersButWaitsForJobs(t *testing.T) {
 			want(t, "the exit", r.exit("w", 1).Reason, actor.Normal)
 		})
 	}
+}
+
+func TestJobOfAHandlerDoesNotDelayTheCleanup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, connection, began := newRig(t), make(chan struct{}), time.Now()
+		wantErr(t, r.within(r.spawn("w", 1), func(c *actor.Context) error {
+			c.Cleanup(func() { close(connection) })
+			c.Go(func(context.Context) error { <-connection; return nil })
+			actor.UntilKilled(c)
+			c.Stop(nil)
+			return nil
+		}), nil)
+		r.exit("w", 1)
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("the stop of an actor with a blocked reader took %s, want at most 1s", took)
+		}
+	})
 }
 
 func TestSlowCleanupKeepsTheExitOfAFinishedJob(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor/internal/txn"
+	"github.com/supnode/supnode/internal/actors/stored"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -149,7 +150,7 @@ func (g *group) answer() {
 		case g.failure == nil:
 			a.call.send(a.reply, a.err)
 		case isRejected(g.failure):
-			a.call.send(nil, c.messageError(a.call.typ, fmt.Errorf("the cluster has refused the commit: %w", g.failure)))
+			a.call.send(nil, c.messageError(a.call.typ, fmt.Errorf("%s: %w", stored.RefusedCommit, g.failure)))
 		default:
 			a.call.send(nil, fmt.Errorf("%w: its commit failed: %s", ErrOutcomeUnknown, text(g.failure)))
 		}

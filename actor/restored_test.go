@@ -317,6 +317,26 @@ func TestRestoredKeepsThePointerToTheWholeStateInAHandler(t *testing.T) {
 	want(t, "the actor's state", own.N, 2)
 }
 
+func TestRestoredInInitKeepsThePointerToAnEmptyState(t *testing.T) {
+	type counts struct {
+		N     int
+		ByKey map[string]int
+	}
+	for _, held := range []*counts{{}, {ByKey: map[string]int{}}} {
+		r := newRig(t, withStore)
+		r.registry.Register(actor.New("holder", func(c *actor.Context, _ settings) (*counts, error) {
+			s := held
+			c.Restored(&s)
+			return held, nil
+		}))
+		spec := r.spec("w", 1)
+		spec.Behavior, spec.State = "holder", []byte(`{"N":2}`)
+		wantErr(t, r.s.Spawn(spec), nil)
+		r.wait("started w 1")
+		want(t, "the state that the actor holds", held.N, 2)
+	}
+}
+
 func TestInterfaceKeepsTheTypeThatInitGaveIt(t *testing.T) {
 	type (
 		open    struct{ Cents int }

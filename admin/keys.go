@@ -10,6 +10,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/supnode/supnode/admin/internal/param"
 	"github.com/supnode/supnode/internal/actors/keytext"
+	"github.com/supnode/supnode/internal/api/backend"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -69,7 +70,7 @@ func (a *api) sendToKey(ctx context.Context, key param.OneKey, timeout time.Dura
 		if err := send(to); starts == maxKeyStarts || !errors.As(err, new(*sup.ChildNotFoundError)) {
 			return err
 		}
-		switch err := a.node.GetOrStartChild(starting, to.Key(), nil); {
+		switch err := a.startActorKey(starting, to.Key()); {
 		case err == nil, errors.As(err, new(*sup.ChildNotFoundError)): // an idle key may be deleted at any time
 		case starting.Err() != nil && ctx.Err() == nil:
 			return &sup.Problem{Code: sup.CodeCallTimeout, Supervisor: to.Supervisor, Child: to.Child,
@@ -78,4 +79,17 @@ func (a *api) sendToKey(ctx context.Context, key param.OneKey, timeout time.Dura
 			return err
 		}
 	}
+}
+
+// startActorKey creates a key, unless it would be a command, which no message can reach.
+func (a *api) startActorKey(ctx context.Context, k sup.Key) error {
+	ans, err := a.node.Read(ctx, backend.Query{Kind: backend.QuerySupervisor, Supervisor: k.Supervisor, Brief: true})
+	if err != nil {
+		return err
+	}
+	if template := ans.Supervisor.ChildTemplate; template != nil && template.Behavior == sup.ExecBehavior {
+		return &sup.Problem{Code: sup.CodeNotAnActor, Supervisor: k.Supervisor, Child: k.Child,
+			Detail: fmt.Sprintf("the children of supervisor %s are commands and cannot receive messages", k.Supervisor)}
+	}
+	return a.node.GetOrStartChild(ctx, k, nil)
 }

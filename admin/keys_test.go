@@ -46,4 +46,12 @@ func TestMessageToAKeyCreatesIt(t *testing.T) {
 		}
 	}
 	f.must(http.StatusNotFound, http.MethodPost, "/v1/supervisors/none/call?key=a", visit)
+
+	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", `{"name": "jobs", "strategy": "simple_one_for_one",
+		"child_template": {"behavior": "exec", "args": [{"command": "/bin/sleep", "args": ["60"]}]}}`)
+	w := f.ask(http.MethodPost, "/v1/supervisors/jobs/call?key=a", visit)
+	if !strings.Contains(w.Body.String(), "not_an_actor") {
+		t.Errorf("a call to the key of a command: %d %s, want not_an_actor", w.Code, w.Body)
+	}
+	f.must(http.StatusNotFound, http.MethodGet, "/v1/supervisors/jobs/children/a", "")
 }

@@ -94,6 +94,9 @@ func (n *Node) authorizeKey(ctx context.Context, from sup.NodeName, k sup.Key) e
 		rec := state.Supervisor(k.Supervisor)
 		if rec == nil {
 			err = state.NoChild(k)
+		} else if !hasTemplate(rec.Spec) && state.Child(k) == nil { // a queued message could meet a later template
+			err = &sup.Problem{Code: sup.CodeForbidden, Node: from, Detail: fmt.Sprintf(
+				"agent %s cannot create %s, because its supervisor has no child template", from, k)}
 		} else if createsOnlyActors(rec.Spec) && (rec.Op == nil || createsOnlyActors(rec.Op.Next)) {
 			err = nil
 		}
@@ -103,8 +106,10 @@ func (n *Node) authorizeKey(ctx context.Context, from sup.NodeName, k sup.Key) e
 
 // createsOnlyActors reports whether spec, which may be nil, has the template of a Go behavior or none.
 func createsOnlyActors(spec *sup.Spec) bool {
-	return spec == nil || spec.ChildTemplate == nil || spec.ChildTemplate.Behavior != sup.ExecBehavior
+	return !hasTemplate(spec) || spec.ChildTemplate.Behavior != sup.ExecBehavior
 }
+
+func hasTemplate(spec *sup.Spec) bool { return spec != nil && spec.ChildTemplate != nil }
 
 // runsAt returns the node of an incarnation, or "" if the local replica does not know it.
 func (n *Node) runsAt(k sup.Key, inc sup.Incarnation) (at sup.NodeName) {

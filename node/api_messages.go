@@ -12,6 +12,7 @@ import (
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/actors/msgrelay"
+	"github.com/supnode/supnode/internal/actors/stored"
 	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/api/reqctx"
 	"github.com/supnode/supnode/internal/host/pause"
@@ -165,7 +166,7 @@ func messageProblem(k sup.Key, typ string, err error, timeout time.Duration) *su
 		p.Detail = fmt.Sprintf("%s on node %s failed to handle %s: %s", k, failed.Node, typ, failed.Text)
 	case errors.As(err, &panicked):
 		p.Detail = fmt.Sprintf("child %s panicked while handling %s: %s; its last_exit has the stack", k, typ, panicked.Value)
-	case errors.As(err, &wrong) && !wrong.Answer:
+	case errors.As(err, &wrong) && !wrong.Answer && !isRefusedCommit(wrong):
 		return invalidMessage(k, wrong)
 	case errors.As(err, &wrong):
 	case errors.Is(err, actor.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
@@ -190,6 +191,11 @@ func messageProblem(k sup.Key, typ string, err error, timeout time.Duration) *su
 		p.Detail = fmt.Sprintf("child %s is not running, so nothing was queued (%s)", k, err)
 	}
 	return p
+}
+
+// isRefusedCommit reports whether the message was valid, but the cluster has refused its effects, as under a quota.
+func isRefusedCommit(e *actor.MessageError) bool {
+	return strings.HasPrefix(e.Err.Error(), stored.RefusedCommit)
 }
 
 // invalidMessage reports a message whose type or value the child does not accept.

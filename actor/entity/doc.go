@@ -19,9 +19,10 @@
 // message. Only then is the caller answered. Calls that are queued at the same time share a commit, and a handler that
 // changes nothing writes nothing.
 //
-// An error or a panic discards the transaction, and the entity keeps running. So does a state, message or reply that
-// would not decode intact, and [ErrTooLarge]. The caller then gets an *actor.HandlerError, which always means that the
-// transaction did not commit. A failed alarm or durable message is retried forever, and a failed cast is logged.
+// An error or a panic discards the transaction, and the entity keeps running. So does a state or message that
+// would not decode intact, a reply that cannot be encoded, and [ErrTooLarge]. The caller then gets an
+// *actor.HandlerError, which always means that the transaction did not commit. A failed alarm or durable message is
+// retried forever, and a failed cast is logged.
 //
 // If a commit fails, the entity restarts from what the cluster has stored. Its callers get an *actor.NoAnswerError,
 // which is actor.ErrOutcomeUnknown unless the cluster has refused the commit. A call that times out may still commit.

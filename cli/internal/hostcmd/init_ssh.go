@@ -119,6 +119,7 @@ func (s *setup) prepare(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	s.options.ssh.NoContainers = s.options.containers != nil && !*s.options.containers
 	targets, hosts, inspectErr := s.options.ssh.Inspect(ctx, s.plan, listed)
 	if len(hosts) == 0 {
 		return inspectErr

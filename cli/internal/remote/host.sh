@@ -56,10 +56,10 @@ try_rules() {
     { [ ! -e /proc/net/if_inet6 ] || unshare --net ip6tables-restore --wait --noflush < rules/ipv6; }
 }
 
-# inspect SOCKET NODE_PORT ADMIN_PORT NAME... reports facts, from which the CLI decides what to do.
+# inspect CONTAINERS SOCKET NODE_PORT ADMIN_PORT NAME... reports facts, from which the CLI decides what to do.
 inspect() {
-  socket=$1
-  shift
+  containers=$1 socket=$2
+  shift 2
   [ -d /run/systemd/system ] || fail "the host does not run systemd; see docs/start/install.md for other ways to install"
   report machine "$(cat /proc/sys/kernel/random/boot_id)" "$(readlink /proc/self/ns/net)" # clones share /etc/machine-id
   report_file config $etc/supnode.yaml
@@ -78,7 +78,7 @@ inspect() {
   for name; do getent ahosts "$name" > /dev/null || report unresolved "$name"; done
   for program in restic podman crun catatonit iptables; do has $program || report missing $program; done
   has nft || report missing nftables
-  try_rules 2> rules/errors || report rules_error "$(head -n 1 rules/errors)"
+  ! $containers || try_rules 2> rules/errors || report rules_error "$(head -n 1 rules/errors)"
   ! has apt-get || ls /usr/lib/*/libnss_systemd.so.2 > /dev/null 2>&1 || report missing libnss-systemd
   [ -x /bin/kill ] || report missing procps
   [ -d /etc/pki/tls ] || [ -s /etc/ssl/certs/ca-certificates.crt ] || report missing ca-certificates

@@ -120,8 +120,8 @@ func (o Options) Inspect(
 	}
 	var failures []error
 	for i, t := range resolved {
-		found, err := t.logIn(ctx, fmt.Sprintf("inspect %s %d %d %s",
-			provision.AdminSocket, t.Port, t.AdminPort(), strings.Join(names, " ")))
+		found, err := t.logIn(ctx, fmt.Sprintf("inspect %t %s %d %d %s",
+			!o.NoContainers, provision.AdminSocket, t.Port, t.AdminPort(), strings.Join(names, " ")))
 		if err != nil && (plan.First || ctx.Err() != nil) {
 			return nil, nil, err
 		} else if err != nil {

@@ -36,6 +36,8 @@ type Options struct {
 	Binaries []string
 	DryRun   bool
 
+	NoContainers bool // Inspect then does not try the firewall rules, which loads kernel modules
+
 	sockets string // see ShareConnections
 }
 

@@ -6,13 +6,14 @@ import "reflect"
 // Decoding writes through them, and other actors may have the same defaults.
 //
 // If state points to a pointer, that is usually the actor's whole state, to which its other code refers. It is
-// replaced only if replacesRoot is set and its value holds nothing but saved data.
+// replaced only if replacesRoot is set and its value holds defaults, and nothing but saved data.
 func Unshare(state any, replacesRoot bool) {
 	root := indirect(state)
 	if !root.CanAddr() { // decoding reports that
 		return
 	}
-	if outer := reflect.ValueOf(state).Elem(); replacesRoot && outer.Kind() == reflect.Pointer && !holdsUnsaved(root, 0) {
+	outer := reflect.ValueOf(state).Elem()
+	if replacesRoot && outer.Kind() == reflect.Pointer && !isBlank(root) && !holdsUnsaved(root, 0) {
 		root = outer
 	}
 	c := copier{ReferentOf(root.Addr()): root.Addr()}
@@ -21,6 +22,22 @@ func Unshare(state any, replacesRoot bool) {
 	} else {
 		c.unshare(root, false)
 	}
+}
+
+// isBlank reports whether v holds only zero values, and empty maps and slices.
+func isBlank(v reflect.Value) bool {
+	switch v.Kind() {
+	case reflect.Map, reflect.Slice:
+		return v.Len() == 0
+	case reflect.Struct:
+		for _, field := range v.Fields() {
+			if !isBlank(field) {
+				return false
+			}
+		}
+		return true
+	}
+	return v.IsZero()
 }
 
 // A Referent identifies what a pointer, slice or map refers to.

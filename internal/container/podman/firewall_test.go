@@ -27,6 +27,8 @@ func TestContainersWithoutNATAreFound(t *testing.T) {
 func TestFirewalldGetsTheBridgeBack(t *testing.T) {
 	bin := t.TempDir()
 	const script = `#!/bin/sh
+[ "$6" != NameHasOwner ] || { [ -n "$ZONES" ] && exec echo b true; exec echo b false; }
+[ "$ZONES" != denied ] || { echo 'Call failed: Access denied' >&2; exit 1; }
 [ "$7" = addSource ] || exec printf %s "$ZONES"
 echo "$9 ${10}" > "$ADDED"
 [ -z "$REFUSAL" ] || { echo "$REFUSAL"; exit 1; }
@@ -43,6 +45,7 @@ echo "$9 ${10}" > "$ADDED"
 		problems              int
 	}{
 		{zones: ""}, // firewalld does not run
+		{zones: "denied", problems: 1},
 		{zones: `a{sa{sas}} 1 "trusted" 1 "sources" 2 "192.0.2.0/24" "10.88.0.0/16"`},
 		{zones: `a{sa{sas}} 1 "trusted" 1 "sources" 2 "10.88.0.2/32" "10.88.0.23/32"`},
 		{zones: `a{sa{sas}} 1 "restricted" 1 "sources" 1 "10.88.0.0/16"`},

@@ -22,15 +22,28 @@ const callZones = "--system --auto-start=no call org.fedoraproject.FirewallD1 /o
 
 var zoneSource = regexp.MustCompile(`"([0-9.]+/[0-9]+)"`)
 
-// trustBridges returns the reasons that firewalld still cuts containers off. networks are those of the bridges.
-func trustBridges(ctx context.Context, containers []netip.Addr, networks []netip.Prefix) (problems []string) {
+// firewalldRuns asks the system bus, without which firewalld does not run.
+func firewalldRuns(ctx context.Context) bool {
+	const hasOwner = "--system call org.freedesktop.DBus /org/freedesktop/DBus org.freedesktop.DBus " +
+		"NameHasOwner s org.fedoraproject.FirewallD1"
 	ctx, cancel := context.WithTimeout(ctx, firewallTimeout)
 	defer cancel()
-	zones := listRules(ctx, "busctl", callZones+"getActiveZones")
-	if zones == "" {
+	return strings.TrimSpace(listRules(ctx, "busctl", hasOwner)) == "b true"
+}
+
+// trustBridges returns the reasons that firewalld still cuts containers off. networks are those of the bridges.
+func trustBridges(ctx context.Context, containers []netip.Addr, networks []netip.Prefix) (problems []string) {
+	if !firewalldRuns(ctx) {
 		return nil
 	}
-	for _, bridge := range bridgesOutsideZones(containers, zones, networks) {
+	ctx, cancel := context.WithTimeout(ctx, firewallTimeout)
+	defer cancel()
+	zones, err := exec.CommandContext(ctx, "busctl", strings.Fields(callZones+"getActiveZones")...).CombinedOutput()
+	if err != nil {
+		return []string{fmt.Sprintf("cannot check that firewalld lets containers reach other hosts; "+
+			"see `firewall-cmd --get-active-zones`: %v: %.*s", err, maxError, strings.TrimSpace(string(zones)))}
+	}
+	for _, bridge := range bridgesOutsideZones(containers, string(zones), networks) {
 		args := strings.Fields(callZones + "addSource ss trusted " + bridge.String())
 		out, err := exec.CommandContext(ctx, "busctl", args...).CombinedOutput()
 		if err != nil && !strings.Contains(string(out), "ALREADY_SET") { // a start may have added it meanwhile
