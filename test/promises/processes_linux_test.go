@@ -49,7 +49,8 @@ func TestSiteAnswersWithRealProcesses(t *testing.T) {
 	machine.NeedPrograms(t, "python3")
 	c, base := harness.New(t, harness.Config{Nodes: 3}), machine.Base(6)
 	for i, name := range c.Names() {
-		c.Must(c.Node(name).Configure(fmt.Sprintf("routes: {http: '127.0.0.1:%d', https: '127.0.0.1:%d'}", base+1+2*i, base+2+2*i)))
+		c.Must(c.Node(name).Configure(fmt.Sprintf("{exec: {volumes: %q}, routes: {http: '127.0.0.1:%d', https: '127.0.0.1:%d'}}",
+			t.TempDir(), base+1+2*i, base+2+2*i)))
 	}
 	c.StartNodes(c.Names()...)
 	var stories sync.WaitGroup

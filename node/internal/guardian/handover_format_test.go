@@ -72,7 +72,9 @@ func TestEveryTaskFieldIsSavedOrTransient(t *testing.T) {
 		{reflect.TypeFor[credentials](), []any{savedCredentials{}}, "mask"},
 		{reflect.TypeFor[notifyState](), []any{savedNotify{}}, "timer"},
 		{reflect.TypeFor[readiness](), []any{savedReadiness{}}, "spec timer conflict"},
-		{reflect.TypeFor[probeSchedule](), []any{savedSchedule{}}, "spec oneTimeout longestTimeout seq underway abandoned repeat timeoutAt probe"},
+		{reflect.TypeFor[probeSchedule](), []any{savedSchedule{}},
+			"spec oneTimeout longestTimeout seq underway abandoned repeat timeoutAt probe " +
+				"errorsSince"}, // the time for errors begins again
 		{reflect.TypeFor[recheck](), []any{savedSchedule{}}, "probeSchedule"},
 	} {
 		for f := range c.live.Fields() {
