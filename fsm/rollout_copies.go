@@ -205,8 +205,11 @@ func (s *State) declaredCopies(svc service) (copies, parallel int, isApplying bo
 			}
 			copies++
 			parallel = spec.Update.Parallel(copies)
-			if m.Strategy.InOrder() {
+			switch {
+			case m.Strategy.InOrder():
 				parallel = copies
+			case spec.PerNode && copies == 1 && svc.worker.Spec.ReplicaOf != "" && !svc.worker.Spec.PerNode:
+				parallel = 0 // a set that becomes per_node has not asked for a gap, even if there is only one node
 			}
 		}
 	}

@@ -131,6 +131,9 @@ func TestLastProvenCopyKeepsServing(t *testing.T) {
 			"deploy 1 | finish | = web=a www.2=b | " + settles + "= www.1=b www.2=b"},
 		"a set becomes per_node": {[]string{site("web", "a", twice), site("web", "b", "'per_node': true")},
 			"deploy 1 | finish | = web.1=a:stopped web.2=a web@n1=b web@n2=b web@n3=b | " + settles + "= web@n1=b web@n2=b web@n3=b"},
+		"a set becomes per_node on one node": {
+			[]string{site("web", "a", twice), site("web", "b", "'per_node': true")},
+			"down n2 | down n3 | finish | advance 1m | finish | advance 1m | forget n2 | forget n3 | deploy 1 | finish | = web.1=a:stopped web.2=a web@n1=b | " + settles + "= web@n1=b"},
 		"a set moves into a supervisor": {[]string{site("web", "a", twice), inSub(site("web", "b", twice))},
 			"deploy 1 | finish | = sub/web.1=b sub/web.2=b web.2=a | " + settles + "= sub/web.1=b sub/web.2=b | rollout succeeded"},
 		"a set leaves its supervisor": {[]string{inSub(site("web", "a", twice)), site("web", "b", twice)},

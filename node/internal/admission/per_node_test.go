@@ -1,6 +1,10 @@
 package admission
 
-import "testing"
+import (
+	"testing"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
 
 func TestPerNodeSetWithoutNodesCannotReplaceRunningChildren(t *testing.T) {
 	const mistyped = `"command": "/db", "per_node": true, "require": {"role": "wbe"}`
@@ -15,4 +19,13 @@ func TestPerNodeSetWithoutNodesCannotReplaceRunningChildren(t *testing.T) {
 	w.deploy(w.manifestOf(`"children": [{"id": "other", "command": "/other", "publish": 8080}]`))
 	w.wantRefusal("a new set", w.childOf(mistyped))
 	w.wantRefusal("a renamed service", w.childOf(mistyped+`, "publish": 8080`), "would stop shop/other")
+}
+
+func TestPerNodeSetThatGetsACountIsSpread(t *testing.T) {
+	w := newWorld(t)
+	w.deploy(w.childOf(`"command": "/db", "per_node": true`))
+	w.deploy(w.childOf(`"command": "/db", "count": 2`))
+	if got := w.state.Selector(w.child("db.1")).Kind; got != sup.SelectSpread {
+		t.Errorf("the replicas have the selector %v, want spread", got)
+	}
 }

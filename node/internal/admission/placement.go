@@ -21,7 +21,7 @@ func (r *candidate) keepSelectors(context.Context) *sup.Problem {
 			return false
 		}
 		was, isDeployed := r.deployed()[d.key]
-		return isDeployed && was.isSet() && was.selector.Kind == sup.SelectLocalFirst
+		return isDeployed && was.isSet() && !was.spec.PerNode && was.selector.Kind == sup.SelectLocalFirst
 	}
 	if !r.isWritten() || !slices.ContainsFunc(declarations(r.Spec), staysLocal) {
 		return nil
