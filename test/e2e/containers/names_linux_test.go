@@ -108,6 +108,7 @@ func TestPrivateContainerDoesNotStartWithoutItsRules(t *testing.T) {
 		return
 	}
 	s.Push("v1", "shop/web:1", "")
+	s.intercept("nft", "echo no such table; exit 1")
 	s.intercept("ip6tables-restore", "echo no such table; exit 1")
 	h := s.startHosts(1)
 	h.Refuses("supnode apply "+s.Write("shop.yaml", s.Expand(`{name: shop, children: [{id: db, image: "REGISTRY/shop/web:1", network: private,
