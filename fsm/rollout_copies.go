@@ -203,6 +203,9 @@ func (s *State) declaredCopies(svc service) (copies, parallel int, isApplying bo
 			if spec.Supervisor != nil || !svc.isIn(m.Name, &spec) || spec.PerNode && !s.hasLiveNode(&spec) {
 				continue
 			}
+			if s.joinsAfterSteps(svc, sup.Key{Supervisor: m.Name, Child: spec.ID}) {
+				continue
+			}
 			copies++
 			parallel = spec.Update.Parallel(copies)
 			switch {
@@ -214,6 +217,13 @@ func (s *State) declaredCopies(svc service) (copies, parallel int, isApplying bo
 		}
 	}
 	return copies, parallel, true
+}
+
+// joinsAfterSteps reports whether an existing child takes over the route or published port of a service without a
+// restart. That happens only after the last turn, so no turn can wait for it.
+func (s *State) joinsAfterSteps(svc service, k sup.Key) bool {
+	c := s.Child(k)
+	return c != nil && c.Step == nil && s.Supervisor(k.Supervisor).applying() && !svc.isIn(k.Supervisor, c.Spec)
 }
 
 // isProvenBeside reports whether the running child other can be trusted to serve in the place of c. A version that may

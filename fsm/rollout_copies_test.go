@@ -141,6 +141,9 @@ func TestLastProvenCopyKeepsServing(t *testing.T) {
 		"fixed ports cannot move without an outage": {
 			[]string{site("web", "a", twice, "'port': 8000"), inSub(site("web", "a", twice, "'port': 8000"))},
 			"deploy 1 | " + settles + "says --force | = web.1=a web.2=a | force 1 | " + settles + "= sub/web.1=a sub/web.2=a"},
+		"a running set takes over the route": {
+			[]string{plain("web", "a", twice, "'publish': 8000") + "," + site("notice", "n"), site("web", "a", twice)},
+			"deploy 1 | finish | = web.1=a web.2=a | rollout succeeded"},
 		"a stopped sibling cannot stand in": {[]string{site("web", "a", twice), site("web", "b", twice)},
 			"halt app/web.2 | finish | deploy 1 | finish | = web.1=a web.2=b:stopped | rollout failed | says --force"},
 		"a restart spares the last replica that runs": {[]string{site("web", "a", twice)},

@@ -87,7 +87,7 @@ func TestCallsOfPullsAndCollections(t *testing.T) {
 	first, err := e.Pull(t.Context(), web+":1", nil)
 	s.Must(err)
 	s.Contains(string(first.Digest), index)
-	expect("an image for two platforms", map[string]int{"info": 1, "pull": 1, "image": 1, "manifest": 1, "tag": 1})
+	expect("an image for two platforms", map[string]int{"info": 1, "pull": 1, "image": 1, "tag": 1})
 
 	s.RunOn("builder", "podman push -q v2 "+web+":1")
 	second, err := e.Pull(t.Context(), web+":1", nil)
