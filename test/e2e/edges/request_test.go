@@ -127,8 +127,15 @@ func TestEachInvalidRequestField(t *testing.T) {
 					t.Errorf("%s %s %s: want a 400 at %s, got %d %s", method, url, body, location, a.status, a.body)
 				}
 			}
+			needed := "" // other required fields
+			for _, p := range op.Parameters {
+				if p.In == "query" && p.Required {
+					needed += "&" + p.Name + "=1"
+				}
+			}
 			hasBody := len(op.RequestBody.Content) > 0
 			if JSON, is := op.RequestBody.Content["application/json"]; is { // other bodies are raw bytes, which are always valid
+				url := url + strings.Replace(needed, "&", "?", 1)
 				for at, body := range doc.invalidBodies(JSON.Schema, "", func(s string) string { return s }, 0) {
 					refuse(url, body, at)
 				}
@@ -139,12 +146,6 @@ func TestEachInvalidRequestField(t *testing.T) {
 			}
 			if path[:3] != "/v1" {
 				continue
-			}
-			needed := "" // other required fields
-			for _, p := range op.Parameters {
-				if p.In == "query" && p.Required {
-					needed += "&" + p.Name + "=1"
-				}
 			}
 			for _, p := range op.Parameters {
 				if s := doc.resolve(p.Schema); p.In == "query" && !hasBody && (p.Name == "timeout" || !s.is("string") || len(s.Enum) > 0) {
