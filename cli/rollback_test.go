@@ -1,3 +1,5 @@
+//go:build integration
+
 package cli_test
 
 import (
@@ -6,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/test/await"
-	"github.com/supnode/supnode/test/machine"
 )
 
 // release writes a manifest whose worker is replaced before its web server, which exits if the version is "bad".
@@ -24,7 +25,6 @@ children:
 }
 
 func TestRollbackAfterAFailedApplyAndAScale(t *testing.T) {
-	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	s := startServer(t, "")
 	s.prints(0, "apply --watch 0 "+s.release("one"))
@@ -40,7 +40,6 @@ func TestRollbackAfterAFailedApplyAndAScale(t *testing.T) {
 }
 
 func TestApplyWithRollback(t *testing.T) {
-	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	s := startServer(t, "")
 	s.prints(2, "apply --rollback-after 1m "+s.release("one"), "requires --rollback")
@@ -55,7 +54,6 @@ func TestApplyWithRollback(t *testing.T) {
 }
 
 func TestRollbackFlagSparesTheDeployOfAColleague(t *testing.T) {
-	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	s := startServer(t, "")
 	s.prints(0, "apply --watch 0 "+s.release("one"))
@@ -73,7 +71,6 @@ func TestRollbackFlagSparesTheDeployOfAColleague(t *testing.T) {
 }
 
 func TestRollbackFlagUndoesAReleaseWhoseRequestsFail(t *testing.T) {
-	machine.SkipUnlessIntegration(t)
 	s, _, manifest := newFlakySite(t, 1, 0)
 	quickly := func(version string) string {
 		return strings.Replace(manifest(version), "ready:", "update: {monitor: 0s}, ready:", 1)
@@ -96,7 +93,6 @@ func TestRollbackFlagUndoesAReleaseWhoseRequestsFail(t *testing.T) {
 }
 
 func TestRollbackFlagReturnsToTheDeployBeforeIt(t *testing.T) {
-	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	s := startServer(t, "")
 	s.prints(0, "apply --watch 0 "+s.release("one"))
