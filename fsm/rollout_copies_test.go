@@ -131,6 +131,8 @@ func TestLastProvenCopyKeepsServing(t *testing.T) {
 			"deploy 1 | finish | = web=a www.2=b | " + settles + "= www.1=b www.2=b"},
 		"a set becomes per_node": {[]string{site("web", "a", twice), site("web", "b", "'per_node': true")},
 			"deploy 1 | finish | = web.1=a:stopped web.2=a web@n1=b web@n2=b web@n3=b | " + settles + "= web@n1=b web@n2=b web@n3=b"},
+		"a crashing per_node release goes again": {[]string{site("web", "a", twice), site("web", "b", "'per_node': true")},
+			"deploy 1 | finish | ended app/web@n1 error | finish | advance 1m | finish | = web.1=a web.2=a | rollout failed"},
 		"a set becomes per_node on one node": {
 			[]string{site("web", "a", twice), site("web", "b", "'per_node': true")},
 			"down n2 | down n3 | finish | advance 1m | finish | advance 1m | forget n2 | forget n3 | deploy 1 | finish | = web.1=a:stopped web.2=a web@n1=b | " + settles + "= web@n1=b"},

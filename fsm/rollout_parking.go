@@ -76,12 +76,12 @@ func (tx *txn) undoUnpaired(sv *supervisor) bool {
 	return sv.record.Op.Left > 0
 }
 
-// unpairedToUndo returns the unpaired new children that must go before the parked ones return. Those that a
-// remaining child names in after stay.
+// unpairedToUndo returns the unpaired and hastened new children that must go before the parked ones return. Those
+// that a remaining child names in after stay.
 func (sv *supervisor) unpairedToUndo() (undo []*Child) {
 	op := sv.record.Op
 	returns := func(c *Child) bool { return c.Parked == parkedRunning }
-	if len(op.Unpaired) == 0 || !slices.ContainsFunc(sv.parkedChildren(), returns) {
+	if len(op.Unpaired)+len(op.Hastened) == 0 || !slices.ContainsFunc(sv.parkedChildren(), returns) {
 		return nil
 	}
 	goes := map[sup.ChildID]bool{}
@@ -91,6 +91,11 @@ func (sv *supervisor) unpairedToUndo() (undo []*Child) {
 	added := map[sup.ChildID]bool{}
 	for _, id := range addedChildren(op.Changes) {
 		added[id] = true
+	}
+	for _, id := range op.Hastened {
+		if c := sv.children.Get(id); c != nil && added[id] && sv.hasOldCopy(serviceOf(c)) {
+			goes[c.Spec.ManifestID()] = true
+		}
 	}
 	isNew := func(c *Child) bool { return added[c.Key.Child] && goes[c.Spec.ManifestID()] }
 	for again := true; again; { // a dependency that stays keeps its own dependencies
@@ -110,6 +115,15 @@ func (sv *supervisor) unpairedToUndo() (undo []*Child) {
 		}
 	}
 	return undo
+}
+
+// hasOldCopy reports whether a worker that the apply was to remove still runs as a copy of a service. The hastened
+// copies have then not taken over, and can go without a gap.
+func (sv *supervisor) hasOldCopy(svc service) bool {
+	return slices.ContainsFunc(sv.record.Op.Changes, func(ch sup.Change) bool {
+		c := sv.children.Get(ch.Child)
+		return ch.Action == sup.ChangeStop && c != nil && !c.IsSupervisor() && c.isReady() && svc.isIn(sv.record.Name, c.Spec)
+	})
 }
 
 // returnParked brings back the parked children at the end of a failed or interrupted apply. A child is removed instead
