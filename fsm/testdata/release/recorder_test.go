@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/format"
 )
 
 const (
