@@ -72,6 +72,9 @@ func play(t *testing.T, script string) string {
 	defer s.Close()
 	t.Setenv("SUPNODE_ADDR", s.URL)
 	t.Setenv("SUPNODE_TOKEN", "")
+	root, err := filepath.Abs("..")
+	expect.NoError(t, err)
+	t.Setenv("GIT_CEILING_DIRECTORIES", root) // the remote of this checkout would become the origin of the manifests
 	var out strings.Builder
 	stdin := ""
 	for _, line := range strings.Split(script, "\n") {

@@ -142,6 +142,7 @@ var supervisorSamples = map[string]struct{ value, shown, beside string }{
 	"backups":           {`{"data":{"method":"live"}}`, "data: live", `, "children": [{"id": "db", "command": "/bin/sleep", "volumes": ["data"], "count": 0}]`},
 	"compose":           {`true`, "Compose project", ""},
 	"origin":            {`{"directory":"/srv/shop"}`, "/srv/shop", ""},
+	"image_overrides":   {`[{"written":"r.test/web:1","image":"r.test/web:2"}]`, "r.test/web:2 for r.test/web:1", ""},
 	"stop_order":        {`"together"`, "together", ""},
 }
 

@@ -133,8 +133,8 @@ children:
 	s.prints(0, "scale shop/web 3")
 	s.prints(0, "status", "mixed versions")
 	s.prints(1, "wait shop")
-	if history := s.run(0, "sup", "history", "shop"); strings.Count(history, "\n") != 2 {
-		t.Errorf("scaling recorded a revision:\n%s", history)
+	if history := s.run(0, "sup", "history", "shop"); strings.Count(history, "\n") != 3 { // with the failed apply
+		t.Errorf("scaling recorded a revision or a failure:\n%s", history)
 	}
 
 	s.prints(0, "rollback shop --watch 0", "count of shop/web from 3 to 2", "revision 1")

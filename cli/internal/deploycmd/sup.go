@@ -167,6 +167,7 @@ func (c *command) describeSupervisor(ans httpclient.Answer, failed string) error
 		{"stop order", string(s.StopOrder)},
 		{"rules", describe.When(s.Compose, "Compose project")},
 		{"origin", cmp.Or(s.Origin, new(supervisor.Origin)).String()},
+		{"image overrides", describe.ImageOverrides(s.ImageOverrides)},
 		{"backups", backupPolicies(s.Backups)},
 		{"retained keys", describe.RetainedKeys(s.RetainedKeys)},
 		{"retained state", describe.RetainedCheckpoints(s.RetainedCheckpoints)},

@@ -134,3 +134,12 @@ func RetainedCheckpoints(groups []supervisor.RetainedCheckpoints) string {
 	}
 	return strings.Join(lines, "\n")
 }
+
+// ImageOverrides lists the images that apply --image has deployed, each with the one that the file names.
+func ImageOverrides(overrides []supervisor.ImageOverride) string {
+	var list []string
+	for _, o := range overrides {
+		list = append(list, fmt.Sprintf("%s for %s", o.Image.Short(), o.Written))
+	}
+	return strings.Join(list, ", ")
+}
