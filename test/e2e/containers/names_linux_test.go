@@ -108,8 +108,11 @@ func TestPrivateContainerDoesNotStartWithoutItsRules(t *testing.T) {
 		return
 	}
 	s.Push("v1", "shop/web:1", "")
-	s.intercept("nft", "echo no such table; exit 1")
-	s.intercept("ip6tables-restore", "echo no such table; exit 1")
+	// The programs break only after the node has tried them, or it would refuse the apply.
+	s.intercept("podman", `case " $* " in *" run "*) touch $dir/broken;; esac`)
+	for _, program := range []string{"nft", "ip6tables-restore"} {
+		s.intercept(program, "if [ -e $dir/broken ]; then echo no such table; exit 1; fi")
+	}
 	h := s.startHosts(1)
 	h.Refuses("supnode apply "+s.Write("shop.yaml", s.Expand(`{name: shop, children: [{id: db, image: "REGISTRY/shop/web:1", network: private,
 		volumes: ["VOLUMES/trace:/trace"], command: touch, args: [/trace/ran]}]}`)), "cannot set up the private network", "no such table")
