@@ -143,7 +143,7 @@ func (s *realSite) play(st story) {
 			f = f.with(step.edits, i+2)
 			run("apply", s.save(f, i+2))
 		case "scale":
-			run("scale", f.key("web").String(), fmt.Sprint(step.n))
+			run("scale", s.name+strings.TrimPrefix(f.key("web").String(), string(app)), fmt.Sprint(step.n))
 		case "cancel":
 			run("sup", "cancel", s.name)
 		case "drain":
