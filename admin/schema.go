@@ -21,8 +21,17 @@ func schemas() huma.Registry {
 	alias(reflect.TypeFor[sup.Route](), reflect.TypeFor[routeSchema]())
 	alias(reflect.TypeFor[sup.ListenAddr](), reflect.TypeFor[listenSchema]())
 	alias(reflect.TypeFor[sup.BackupPolicy](), reflect.TypeFor[backupPolicySchema]())
+	alias(reflect.TypeFor[sup.ResponseHeaders](), reflect.TypeFor[headersSchema]())
 	describeCommands(r)
 	return r
+}
+
+// headersSchema describes sup.ResponseHeaders.
+type headersSchema struct{}
+
+// Schema implements huma.SchemaProvider.
+func (headersSchema) Schema(huma.Registry) *huma.Schema {
+	return &huma.Schema{Type: huma.TypeObject, AdditionalProperties: scalarSchema()}
 }
 
 // describeCommands gives the flat fields of a child the schemas of ExecArgs. They are added as

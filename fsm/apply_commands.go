@@ -51,6 +51,12 @@ var commandKinds = byPayload(
 	clientCommand(immediate((*txn).purgeSupervisor), func(c *PurgeSupervisor) summary {
 		return summary{role: sup.RoleOperator, reason: "purge_supervisor", key: sup.Key{Supervisor: c.Name}}
 	}),
+	clientCommand(immediate((*txn).setMaintenance), func(c *SetMaintenance) summary {
+		if c.Off {
+			return summary{role: sup.RoleOperator, reason: "maintenance_off", key: sup.Key{Supervisor: c.Name}}
+		}
+		return summary{role: sup.RoleOperator, reason: "maintenance_on", key: sup.Key{Supervisor: c.Name}}
+	}),
 	startingCommand((*txn).rollback, (*State).intentOfRollback, func(c *Rollback) summary {
 		return summary{role: sup.RoleOperator, reason: "rollback", key: sup.Key{Supervisor: c.Name}}
 	}),

@@ -108,6 +108,8 @@ type Command struct {
 	ChangeTokens *ChangeTokens `json:"stored tokens" cbor:"700,keyasint,omitempty" since:"6"`
 
 	RestartStep *RestartStep `cbor:"280,keyasint,omitempty" since:"4"`
+
+	SetMaintenance *SetMaintenance `json:"maintenance" cbor:"1740,keyasint,omitempty" since:"13"`
 }
 
 // Request identifies a client request. Each key takes effect once (S36).

@@ -138,6 +138,8 @@ var operations = []operation{
 	{"change the lease", plays("ttl 200ms 2s | retired 3s"), ""},
 	{"upload part of a manifest", plays("stage 0 a key=large"), ""},
 	{"continue earlier work", plays("advance 1s | carryon"), ""},
+	{"begin the maintenance of site", asks(Command{SetMaintenance: &SetMaintenance{Name: "site", Message: "Back soon"}}), ""},
+	{"end the maintenance of site", asks(Command{SetMaintenance: &SetMaintenance{Name: "site", Off: true}}), ""},
 	{"put a secret", asks(Command{PutSecret: &PutSecret{Name: "password", Value: []byte("2"), DryRun: true}}), ""},
 	{"revert a secret", steps(asks(Command{PutSecret: &PutSecret{Name: "password", Value: []byte("2")}}),
 		asks(Command{RevertSecret: &RevertSecret{Name: "password"}})), ""},

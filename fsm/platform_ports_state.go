@@ -80,8 +80,8 @@ func publishedBy(n sup.Name, spec *sup.Spec) (ports map[int]sup.Key) {
 
 // mayPublish rejects children of supervisor n whose ports or routes are taken. own names the tree that an
 // apply replaces, or is empty. The ports and routes of that tree count as free.
-func (s *State) mayPublish(n sup.Name, spec *sup.Spec, own sup.Name) *sup.Problem {
-	if p := s.mayRoute(n, spec, own); p != nil {
+func (s *State) mayPublish(n sup.Name, spec *sup.Spec, own sup.Name, assumedSecrets ...string) *sup.Problem {
+	if p := s.mayRoute(n, spec, own, assumedSecrets...); p != nil {
 		return p
 	}
 	ports := publishedBy(n, spec)

@@ -22,6 +22,11 @@ type Services struct {
 	Routes []Route `cbor:"10,keyasint,omitempty" since:"5"` // by name
 	// Secrets tells when the secrets of the routes last changed. Nodes ask for the values separately.
 	Secrets map[string]int64 `cbor:"11,keyasint,omitempty" since:"5"`
+
+	// Stopped has the routes of stopped trees, by name. They have no backends, and no name that Routes has.
+	Stopped []Route `cbor:"1740,keyasint,omitempty" since:"13"`
+	// Bound has the sorted ports that commands use or publish, if there are stopped routes. Those yield their listeners.
+	Bound []int `cbor:"1741,keyasint,omitempty" since:"13"`
 }
 
 // Service is a published port.
@@ -135,6 +140,9 @@ func (s *State) addBackends(sv *supervisor, services map[sup.ListenAddr]*Service
 		}
 		ports := slices.Concat(c.Spec.Publish, next[c.Key.Child])
 		for i, p := range ports {
+			if c.Spec.Bypasses(p) { // it gets the port when it loses its protection
+				continue
+			}
 			port := cmp.Or(p.Port, c.Spec.Port)
 			if (port != 0 || c.Spec.HasPort()) && !slices.ContainsFunc(ports[:i], func(q sup.PublishedPort) bool {
 				return q.Listen == p.Listen

@@ -39,6 +39,11 @@ type Route struct {
 
 	// StickyKey is set if the route is sticky. All nodes derive its cookies from this key, which visitors do not know.
 	StickyKey string `cbor:"1120,keyasint,omitempty" since:"9"`
+
+	// Guard is nil if every request may reach a replica. Otherwise Backends is empty; see Replicas.
+	Guard    *Guard            `cbor:"1740,keyasint,omitempty" since:"13"`
+	Compress bool              `cbor:"1741,keyasint,omitempty" since:"13"`
+	Headers  map[string]string `cbor:"1742,keyasint,omitempty" since:"13"`
 }
 
 // Name identifies the route.
@@ -53,10 +58,28 @@ func (r *Route) ServedBy(node sup.NodeName) bool {
 	return ok
 }
 
-// addRoutes adds the routes to a table. While an apply is in progress, they include both the old and
+// hostSecrets maps a host to the secret that holds its certificate, or to "" without TLS.
+type hostSecrets map[string]string
+
+// newRoute returns the entry for the host at index i of spec.AllHosts. The first route of a host decides its secret.
+func newRoute(owner sup.Key, spec *sup.Route, i int, secrets hostSecrets) Route {
+	host := spec.AllHosts()[i]
+	if _, known := secrets[host]; !known && spec.TLS == sup.TLSACME {
+		secrets[host] = ACMEPrefix + host
+	} else if !known {
+		secrets[host] = spec.Secret()
+	}
+	r := Route{Host: host, Path: spec.Path, Secret: secrets[host], Owner: owner}
+	if i >= len(spec.Hosts) { // AllHosts ends with the hosts that only redirect
+		r.Redirect = spec.Hosts[0]
+	}
+	return r
+}
+
+// draftRoutes merges the declared routes by name. While an apply is in progress, they include both the old and
 // the new ones.
-func (s *State) addRoutes(t *Services) {
-	routes, secrets := map[string]*Route{}, map[string]string{}
+func (s *State) draftRoutes(secrets hostSecrets) map[string]*routeDraft {
+	drafts := map[string]*routeDraft{}
 	var previous *sup.Route // replicas repeat their set's route
 	for n, c := range s.declared(listening) {
 		r := c.Route
@@ -65,55 +88,78 @@ func (s *State) addRoutes(t *Services) {
 		}
 		previous = r
 		for i, host := range r.AllHosts() {
-			if _, known := secrets[host]; !known && r.TLS == sup.TLSACME {
-				secrets[host] = ACMEPrefix + host
-			} else if !known {
-				secrets[host] = r.Secret()
-			}
-			name := host + r.Path
-			if routes[name] == nil {
-				routes[name] = &Route{Host: host, Path: r.Path, Secret: secrets[host], Owner: sup.Key{Supervisor: n, Child: c.ManifestID()}}
-				if i >= len(r.Hosts) { // AllHosts ends with the hosts that only redirect
-					routes[name].Redirect = r.Hosts[0]
-				}
+			d := drafts[host+r.Path]
+			if d == nil {
+				d = &routeDraft{Route: newRoute(sup.Key{Supervisor: n, Child: c.ManifestID()}, r, i, secrets), rules: *r}
+				drafts[d.Name()] = d
+			} else if !sameRules(&d.rules, r) {
+				d.disputed = true
+				d.protectLike(r)
 			}
 			if r.Sticky {
-				routes[name].StickyKey = fmt.Sprint(s.Cluster(), " ", routes[name].Owner)
+				d.StickyKey = fmt.Sprint(s.Cluster(), " ", d.Owner)
 			}
-			routes[name].ResponseTimeout = max(routes[name].ResponseTimeout, r.ResponseTimeout)
-			routes[name].Nodes = append(routes[name].Nodes, s.listeners(sup.PublishedPort{Nodes: r.Nodes})...)
+			d.ResponseTimeout = max(d.ResponseTimeout, r.ResponseTimeout)
+			d.Nodes = append(d.Nodes, s.listeners(sup.PublishedPort{Nodes: r.Nodes})...)
 		}
 	}
-	if len(routes) == 0 {
+	s.settleRules(drafts)
+	return drafts
+}
+
+// addRoutes adds the routes to a table.
+func (s *State) addRoutes(t *Services) {
+	secrets := hostSecrets{}
+	drafts := s.draftRoutes(secrets)
+	t.Stopped = s.stoppedRoutes(drafts, secrets)
+	if len(drafts)+len(t.Stopped) == 0 {
 		return
 	}
+	names := slices.Sorted(maps.Keys(drafts))
+	for _, name := range names {
+		d := drafts[name]
+		s.setRules(&d.Route, &d.rules, d.protection(drafts))
+	}
 	for sv := range s.supervisors.All() {
-		sv.addRouteBackends(routes)
+		sv.addRouteBackends(drafts)
 	}
 	t.Nodes, t.Secrets = s.serviceNodes(), map[string]int64{}
-	for _, name := range slices.Sorted(maps.Keys(routes)) {
-		r := routes[name]
+	addSecret := func(name string) {
+		if x := s.Secret(name); x != nil {
+			t.Secrets[name] = x.UpdatedAt
+		}
+	}
+	for _, name := range names {
+		r := drafts[name].Route
 		slices.Sort(r.Nodes)
 		r.Nodes = slices.Compact(r.Nodes)
-		t.Routes = append(t.Routes, *r)
-		if x := s.Secret(r.Secret); x != nil {
-			t.Secrets[x.Name] = x.UpdatedAt
+		if r.Guard != nil {
+			r.Guard.Backends, r.Backends = r.Backends, nil
 		}
-		if x := s.Secret(ACMEAccount); x != nil && r.UsesACME() {
-			t.Secrets[x.Name] = x.UpdatedAt
+		t.Routes = append(t.Routes, r)
+		addSecret(r.Secret)
+		addSecret(r.PasswordSecret())
+		if r.UsesACME() {
+			addSecret(ACMEAccount)
 		}
+	}
+	for _, r := range t.Stopped {
+		addSecret(r.Secret)
+	}
+	if len(t.Stopped) > 0 {
+		t.Bound = s.boundPorts()
 	}
 }
 
 // sameRouting reports whether two routes add the same entries to the table.
 func sameRouting(a, b *sup.Route) bool {
-	return a.Path == b.Path && a.ResponseTimeout == b.ResponseTimeout && a.Sticky == b.Sticky &&
-		slices.Equal(a.AllHosts(), b.AllHosts()) && slices.Equal(a.Nodes, b.Nodes)
+	sameNames := a.Path == b.Path && slices.Equal(a.AllHosts(), b.AllHosts())
+	return sameNames && a.ResponseTimeout == b.ResponseTimeout && a.Sticky == b.Sticky && sameRules(a, b) && slices.Equal(a.Nodes, b.Nodes)
 }
 
 // addRouteBackends adds the running children of sv to their routes, and marks the routes of children that
 // are being replaced as draining.
-func (sv *supervisor) addRouteBackends(routes map[string]*Route) {
+func (sv *supervisor) addRouteBackends(routes map[string]*routeDraft) {
 	next := map[sup.ChildID]*sup.Route{} // a child that does not restart gets its new route at once
 	if op := sv.record.Op; op != nil && op.Next != nil {
 		for i := range op.Next.Children {
@@ -136,6 +182,9 @@ func (sv *supervisor) addRouteBackends(routes map[string]*Route) {
 			for _, host := range r.AllHosts() {
 				route := routes[host+r.Path]
 				if route == nil { // no reachable state is known to lack it, but a panic here would end every server
+					continue
+				}
+				if c.Spec.Route.IsProtected() && !route.IsProtected() { // an apply moves it to an open host or path
 					continue
 				}
 				if c.Phase != Running {

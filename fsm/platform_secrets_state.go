@@ -90,10 +90,7 @@ func (h heldSpec) secretUsers(fromTemplate bool, yield func(secretUser) bool) bo
 			k.Child = templateUser
 		}
 		names := c.SecretNames()
-		if name := c.Route.Secret(); name != "" {
-			names = append(names, name)
-		}
-		for _, name := range names {
+		for _, name := range append(names, routeSecrets(c.Route)...) {
 			if !yield(secretUser{k, name}) {
 				return false
 			}

@@ -92,6 +92,11 @@ func (m *Image) UnusedSecrets(before int64) (names []string) {
 		for _, name := range held.asChild().SecretNames() {
 			named[name] = true
 		}
+		for _, c := range held.workers(sup.AllWorkers) {
+			for _, name := range routeSecrets(c.Route) {
+				named[name] = true
+			}
+		}
 	}
 	for _, x := range m.secrets {
 		if x.Owner != "" && x.UpdatedAt < before && !named[x.Name] {

@@ -53,6 +53,10 @@ type treeHeader struct {
 	HasKeys bool `cbor:"990,keyasint,omitempty" since:"8"`
 	// Attempts has the last applies that failed, and those that then restored the last revision. Oldest first.
 	Attempts []*attempt `cbor:"1690,keyasint,omitempty" since:"13"`
+
+	Maintenance *Maintenance `cbor:"1740,keyasint,omitempty" since:"13"`
+	// KeptRoutes has the routes at the last stop, until the next start has ended.
+	KeptRoutes []keptRoute `cbor:"1741,keyasint,omitempty" since:"13"`
 }
 
 // attempt is an apply that added no revision. It is immutable.

@@ -104,6 +104,7 @@ func (tx *txn) finishManifest(t *tree, action manifestAction) {
 		tx.addRevision(t, t.Pending)
 		tx.recordRecovery(t)
 		tx.pruneLegacyDefaults(t)
+		tx.claimRoutes(t)
 		t.Attempted = nil
 	}
 	tx.orphanUnexpected(t)

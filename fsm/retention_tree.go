@@ -79,7 +79,11 @@ func (tx *txn) treeStarted(n sup.Name, outcome startOutcome) {
 	if t == nil {
 		return
 	}
+	t.KeptRoutes = nil
 	mode := t.startMode()
+	if mode == startResume { // finishManifest does this for the other modes
+		tx.claimRoutes(t)
+	}
 	lasts := tx.has(feature.LastingState)
 	if mode == startApply && (outcome != startSucceeded || lasts) { // it may have shelved them before the upgrade
 		tx.unshelveUnclaimed(t)
@@ -128,6 +132,7 @@ func (tx *txn) treeStopping(sv *supervisor) {
 		return
 	}
 	t.Retains = true
+	tx.keepRoutes(t, sv)
 	t.retain(tx.childrenToRetain(sv)...)
 }
 

@@ -107,7 +107,7 @@ func (s *State) salvageTree(sv *supervisor, descendants []*Child) (t *tree, drop
 	t = &tree{
 		treeHeader: treeHeader{
 			Name: rec.Name, Revisions: old.Revisions, Attempted: old.Attempted, Attempts: old.Attempts,
-			Retains: true, Completed: old.Completed,
+			Retains: true, Completed: old.Completed, Maintenance: old.Maintenance, KeptRoutes: old.KeptRoutes,
 		},
 	}
 	checkpoints := slices.Collect(old.detached.All())

@@ -53,7 +53,7 @@ func (s *State) mayClaim(spec *sup.Spec, assumedSecrets ...string) *sup.Problem 
 	if p := s.checkSecrets(spec.SecretNames(), assumedSecrets...); p != nil {
 		return p
 	}
-	return s.mayPublish(spec.Name, spec, "")
+	return s.mayPublish(spec.Name, spec, "", assumedSecrets...)
 }
 
 // mayApply returns the problem that prevents applying a manifest to an existing supervisor, or nil.
@@ -80,7 +80,7 @@ func (s *State) mayApply(sv *supervisor, spec *sup.Spec, assumedSecrets ...strin
 	if p := s.checkSecrets(spec.SecretNames(), assumedSecrets...); p != nil {
 		return p
 	}
-	if p := s.mayPublish(rec.Name, spec, rec.Name); p != nil {
+	if p := s.mayPublish(rec.Name, spec, rec.Name, assumedSecrets...); p != nil {
 		return p
 	}
 	return s.mayHave(rec.Name, spec)

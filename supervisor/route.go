@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"path"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -41,6 +43,11 @@ type Route struct {
 	RedirectFrom []string `json:"redirect_from,omitempty" doc:"Host names whose requests are redirected to the first of hosts. They need a certificate too." cbor:"660,keyasint,omitempty" since:"6"`
 
 	Sticky bool `json:"sticky,omitempty" doc:"Keep each visitor on one replica with a cookie." cbor:"1120,keyasint,omitempty" since:"9"`
+
+	Password string          `json:"password,omitempty" doc:"Secret with lines USER:PASSWORD, of which a visitor must enter one. off keeps the route open below a protected path." cbor:"1740,keyasint,omitempty" since:"13"`
+	Allow    AllowList       `json:"allow,omitzero" doc:"Addresses and CIDR ranges of the only clients that the route admits." cbor:"1741,keyasint,omitempty" since:"13"`
+	Compress bool            `json:"compress,omitempty" doc:"Compress textual responses with gzip." cbor:"1742,keyasint,omitempty" since:"13"`
+	Headers  ResponseHeaders `json:"headers,omitempty" doc:"Headers that replace those of each response. An empty value removes one." cbor:"1743,keyasint,omitempty" since:"13"`
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -54,6 +61,15 @@ func (r *Route) UnmarshalJSON(b []byte) error {
 	d.DisallowUnknownFields()
 	if d.Decode((*object)(r)) != nil {
 		return fmt.Errorf("invalid route %.100s: %s", b, phrase.RouteForms)
+	}
+	// A variable that expands to nothing must not open a site.
+	var given struct{ Password, Allow json.RawMessage }
+	_ = json.Unmarshal(b, &given) // b was just decoded
+	if given.Password != nil && r.Password == "" {
+		return errors.New("invalid route: password is empty; name a secret, or write off")
+	}
+	if given.Allow != nil && r.Allow == nil {
+		r.Allow = AllowList{} // which is invalid
 	}
 	return nil
 }
@@ -88,6 +104,7 @@ func (r *Route) normalized() *Route {
 		Nodes: append([]NodeName(nil), r.Nodes...),
 	}
 	out.ResponseTimeout, out.Sticky = r.ResponseTimeout, r.Sticky
+	out.Password, out.Allow, out.Compress, out.Headers = r.Password, slices.Clone(r.Allow), r.Compress, r.Headers.normalized()
 	for _, host := range r.Hosts {
 		out.Hosts = append(out.Hosts, strings.ToLower(host))
 	}
@@ -107,6 +124,13 @@ var (
 type routeClaims struct {
 	owners map[string]publisher // by host and path
 	tls    map[string]string    // by host
+
+	distinct []locatedRoute // without the repetitions of replicas
+}
+
+type locatedRoute struct {
+	location string
+	route    *Route
 }
 
 // route validates the route of a child and reserves it within the manifest.
@@ -152,7 +176,11 @@ func (v *validator) route(at string, c ChildSpec) {
 		}
 	}
 	if v.routes.owners == nil {
-		v.routes = routeClaims{map[string]publisher{}, map[string]string{}}
+		v.routes = routeClaims{owners: map[string]publisher{}, tls: map[string]string{}}
+	}
+	v.routeRules(at, c, r)
+	if n := len(v.routes.distinct); n == 0 || !reflect.DeepEqual(v.routes.distinct[n-1].route, r) {
+		v.routes.distinct = append(v.routes.distinct, locatedRoute{at + "route", r})
 	}
 	set, _ := c.ID.nthOf() // the export of a set whose replicas differ lists them one by one
 	own := publisher{location: at + "route", parent: at[:strings.LastIndexByte(at, '[')+1], set: set}
@@ -190,4 +218,7 @@ type RouteInfo struct {
 	Failure  string   `json:"failure,omitempty" output:"none" doc:"The cause, if a quarter of the recent requests have failed."`
 
 	RedirectsTo string `json:"redirects_to,omitempty" output:"none" doc:"The host to which the requests are redirected."`
+
+	Protected   bool `json:"protected,omitempty" doc:"The route has a password or allow." since:"13"`
+	Maintenance bool `json:"maintenance,omitempty" doc:"Visitors get the maintenance notice of its app." since:"13"`
 }

@@ -22,7 +22,8 @@ const NoCertificateYet = "there is no certificate yet"
 const PublishForms = `use a port, "IP:PORT", an object with listen and optionally port, nodes and proxy_protocol, or a list of these`
 
 // RouteForms describes the JSON forms of Route.
-const RouteForms = "use a host name, or an object with a list of hosts and optionally path, port, tls, nodes, redirect_from, response_timeout and sticky"
+const RouteForms = "use a host name, or an object with a list of hosts and optionally path, port, tls, nodes, redirect_from, " +
+	"response_timeout, sticky, password, allow (a list), compress and headers"
 
 // SelectorForms describes the selector syntax, for use in error messages.
 const SelectorForms = `a selector is "local_first", "round_robin", "least_loaded", "random", "spread", {"node": NAME}, ` +

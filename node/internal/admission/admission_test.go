@@ -286,7 +286,7 @@ func TestEveryStartingCommandHasARoute(t *testing.T) {
 	startsNothing := []string{
 		"StopSupervisor", "PurgeSupervisor", "CancelRollout", "TerminateChild", "StopChild", "Passivate", "SetName",
 		"PutSecret", "RevertSecret", "RekeySecret", "DeleteSecret", "ForgetNode", "ReleaseNode", "ShutdownCluster", "Upgrade", "Set",
-		"ChangeTokens",
+		"ChangeTokens", "SetMaintenance",
 		"BindVolume",
 		"Drain", "Rebalance", // each of their moves is checked by Unfit
 	}

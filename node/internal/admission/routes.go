@@ -38,6 +38,9 @@ func (r *candidate) checkRoutes(ctx context.Context) *sup.Problem {
 }
 
 func (r *candidate) checkRoute(k sup.Key, route *sup.Route) (field, why string) {
+	if route.IsProtected() || route.Compress || len(route.Headers) > 0 {
+		return "route", "password, allow, compress and headers are not enforced yet"
+	}
 	var stored *fsm.Secret
 	members := 0
 	r.View(func(s *fsm.State) {

@@ -17,7 +17,7 @@ func TestL9EveryCommandIsActivityOrHousekeeping(t *testing.T) {
 		StartSupervisor StopSupervisor ApplyManifest ResumeSupervisor PurgeSupervisor Rollback RollingRestart
 		CancelRollout CarryOn Stage StartChild TerminateChild RestartChild StopChild Report SetName
 		Activate Passivate Deliver Delivered Checkpoint AdvanceSchedule ExpireRun ControlSchedule
-		ListBundle OpenVolumes BindVolume PutSecret RevertSecret DeleteSecret RekeySecret`)
+		ListBundle OpenVolumes BindVolume PutSecret RevertSecret DeleteSecret RekeySecret SetMaintenance`)
 	tick := fsm.Command{Tick: &fsm.Tick{}}
 	for field := range reflect.TypeFor[fsm.Command]().Fields() {
 		if field.Name == "Request" {

@@ -110,6 +110,8 @@ func Prepare(cmd fsm.Command) (fsm.Command, error) {
 		}
 	case cmd.ChangeTokens != nil:
 		errs = validateTokens(cmd.ChangeTokens)
+	case cmd.SetMaintenance != nil:
+		errs = sup.Maintenance{Message: cmd.SetMaintenance.Message, Allow: cmd.SetMaintenance.Allow}.Validate()
 	case cmd.SetName != nil:
 		if why := sup.WrongGlobalName(cmd.SetName.Name); why != "" {
 			errs = []sup.FieldError{{Location: "name", Message: why}}
