@@ -23,6 +23,8 @@ func TestEachFieldOfCommandHasFlags(t *testing.T) {
 		"env":            {"--env=A=b=c", "--env=D="},
 		"env_file":       {"--env-file=/a b", "--env-file=/c"},
 		"network":        {"--network=private"},
+		"networks":       {"--networks=front", "--networks=back"},
+		"dns":            {"--dns=192.0.2.53"},
 		"init":           {"--init=false"},
 		"shm_size":       {"--shm-size=1GiB"},
 		"hostname":       {"--hostname=db"},
@@ -63,6 +65,7 @@ func TestEachFieldOfCommandHasFlags(t *testing.T) {
 		Group: "www", Network: supervisor.NetworkPrivate, Watchdog: 30e9, Bundle: digest, Writable: true, ReadOnly: true, NoNewPrivileges: true,
 		Image: "nginx:1", PullSecret: "login", ContainerPort: 80, Volumes: []string{"/a:/b", "/c,d:/e:ro"},
 		Init: new(false), ShmSize: 1 << 30, Hostname: "db", TTY: true, Tmpfs: []string{"/a:size=1m,ro", "/t"}, EnvSecret: "vars",
+		Networks: []string{"front", "back"}, DNS: []string{"192.0.2.53"},
 		Log: supervisor.LogNone, ArgSecrets: map[string]string{"PW": "db"},
 		Files: map[string]supervisor.File{"a": {From: digest}, "b": {Secret: "db"}, "c": {Content: new("x=y")}, "d": {Content: new(""), Expand: true}},
 	}

@@ -11,6 +11,10 @@ var _ = addFeature(combinedFeature{
 		func(g *scenario, c *sup.ChildSpec) {
 			if c.Supervisor == nil && g.s.Version() >= fullyJudgedVersion {
 				args := sup.ExecArgs{Image: "registry.example.com/db@" + sup.Image(testDigest("a")), Network: sup.NetworkPrivate}
+				if g.s.Version() >= 13 {
+					args.Network = oneOf(g, sup.NetworkPrivate, sup.NetworkInternal)
+					args.Networks = oneOf(g, nil, []string{"front"}, []string{"back"}, []string{"front", "back"})
+				}
 				c.Behavior, c.Args, c.Port, c.Aliases = sup.ExecBehavior, sup.Args(args), 0, oneOf(g, nil, []string{"the-" + string(c.ID)})
 			}
 		},
@@ -43,6 +47,7 @@ func checkNetworks(g *scenario) {
 	for _, n := range g.s.Services().Networks {
 		for _, c := range n.Clients {
 			clients[c.Key] = true
+			checkReach(g, n, g.s.Child(c.Key))
 		}
 		for _, sibling := range n.Siblings {
 			for _, b := range sibling.Backends {
@@ -75,6 +80,21 @@ func checkNetworks(g *scenario) {
 		// The children of a template have no names (names.md).
 		if clients[c.Key] && c.Phase == Running && !backends[c.Key] && !g.s.Supervisor(c.Key.Supervisor).hasTemplate() {
 			g.Fatalf("the running client %s is no backend of its network, want it to have a name there", c.Key)
+		}
+	}
+}
+
+// checkReach checks that a client reaches the running siblings of its networks, and no child that is only in another.
+func checkReach(g *scenario, n Network, client *Child) {
+	for _, sibling := range n.Siblings {
+		isShared := slices.ContainsFunc(sibling.Backends, func(b SiblingBackend) bool {
+			theirs := g.s.Child(b.Backend.Key).Spec.Networks()
+			return slices.ContainsFunc(client.Spec.Networks(), func(name string) bool { return slices.Contains(theirs, name) })
+		})
+		isSingle := len(sibling.Backends) == 1 && sibling.Backends[0].Backend.Key.Child == sibling.ID
+		isSettled := isSingle && len(slices.Concat(n.Joined[sibling.ID], n.Joined[client.Key.Child])) == 2
+		if got := n.Reaches(client.Key.Child, sibling.ID); isShared && !got || isSettled && !isShared && got {
+			g.Fatalf("Reaches(%s, %s) = %t, want %t", client.Key, sibling.ID, got, isShared)
 		}
 	}
 }

@@ -12,6 +12,15 @@ type Network struct {
 	Supervisor sup.Name  `cbor:"1,keyasint"`
 	Clients    []Backend `cbor:"2,keyasint,omitempty"` // the private containers that are placed, running or stopping
 	Siblings   []Sibling `cbor:"3,keyasint,omitempty"` // by ID
+	// Joined has the names of the networks of each client and sibling, by ID. It is empty if all of them are only
+	// in the default one.
+	Joined map[sup.ChildID][]string `cbor:"4,keyasint,omitempty" since:"13"`
+}
+
+// Reaches reports whether a client shares a network with a sibling.
+func (n *Network) Reaches(client, sibling sup.ChildID) bool {
+	isShared := func(name string) bool { return slices.Contains(n.Joined[sibling], name) }
+	return len(n.Joined) == 0 || slices.ContainsFunc(n.Joined[client], isShared)
 }
 
 // Sibling is a child or replica set that accepts connections from a Network.
@@ -59,6 +68,16 @@ func (sv *supervisor) network() Network {
 	rec := sv.record
 	n := Network{Supervisor: rec.Name}
 	siblings := map[sup.ChildID]*Sibling{}
+	// During a rollout, a child is in the networks of both its specs, so that the order of the steps cuts off nobody.
+	joined, isSeparated := map[sup.ChildID][]string{}, false
+	join := func(id sup.ChildID, c *sup.ChildSpec) {
+		for _, name := range c.Networks() {
+			if !slices.Contains(joined[id], name) {
+				joined[id] = append(joined[id], name)
+			}
+			isSeparated = isSeparated || name != sup.DefaultNetwork
+		}
+	}
 	// declare returns the Sibling for the child or set of c, or nil if c accepts no connections.
 	declare := func(c *sup.ChildSpec) *Sibling {
 		if rec.hasTemplate() || !c.HasPort() && !c.HasOwnNetwork() {
@@ -68,6 +87,7 @@ func (sv *supervisor) network() Network {
 		if siblings[id] == nil {
 			siblings[id] = &Sibling{ID: id, Settled: true}
 		}
+		join(id, c)
 		aliases := slices.Concat(siblings[id].Aliases, c.Aliases)
 		slices.Sort(aliases)
 		siblings[id].Aliases = slices.Compact(aliases)
@@ -77,6 +97,7 @@ func (sv *supervisor) network() Network {
 		b := Backend{Key: c.Key, Inc: c.Inc, Node: c.Node, Port: c.Spec.Port}
 		if c.Phase != Unplaced && c.Spec.IsPrivate() {
 			n.Clients = append(n.Clients, b)
+			join(c.Key.Child, c.Spec)
 		}
 		sibling := declare(c.Spec)
 		if sibling == nil {
@@ -110,6 +131,9 @@ func (sv *supervisor) network() Network {
 	}
 	for _, id := range slices.Sorted(maps.Keys(siblings)) {
 		n.Siblings = append(n.Siblings, *siblings[id])
+	}
+	if isSeparated {
+		n.Joined = joined
 	}
 	return n
 }

@@ -238,6 +238,16 @@ func (j commandJSON) network() commandNetwork {
 	return n
 }
 
+// networks returns the elements of the command's networks.
+func (j commandJSON) networks() []string {
+	if !j.mayHold(`"networks"`) {
+		return nil
+	}
+	var a struct{ Networks []string }
+	_ = json.Unmarshal(j, &a) // an invalid command does not start
+	return a.Networks
+}
+
 // UndecidedFiles returns the files of a command that do not set expand either way.
 func (c *ChildSpec) UndecidedFiles() map[string]File {
 	j := c.command()
@@ -400,6 +410,12 @@ func (c ChildSpec) Held() (place string, v any) {
 		return "", nil
 	}
 	a := c.command().parse()
+	if a.Network == NetworkInternal { // a new value of an old field
+		return "args[0]", struct {
+			Args    ExecArgs
+			Network bool `json:"network" since:"13"`
+		}{a, true}
+	}
 	if a.Log == LogSplit { // a new value of an old field
 		return "args[0]", struct {
 			Args ExecArgs

@@ -18,7 +18,9 @@ var (
 // execContainer validates the fields that set up the inside of a container.
 func (v *validator) execContainer(o *object, a *ExecArgs) {
 	if !o.given("image") {
-		for _, name := range []string{"init", "shm_size", "hostname", "tty", "tmpfs", "read_only", "no_new_privileges", "mounts_only"} {
+		for _, name := range []string{
+			"init", "shm_size", "hostname", "tty", "tmpfs", "read_only", "no_new_privileges", "mounts_only", "networks", "dns",
+		} {
 			if o.given(name) {
 				o.wrong(name, "%s requires image", name)
 			}

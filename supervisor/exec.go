@@ -60,8 +60,11 @@ type ExecArgs struct {
 	ShmSize  Size     `json:"shm_size,omitempty" doc:"Size of the container's /dev/shm. Default: Podman's, about 64MiB." since:"5"`
 	Hostname string   `json:"hostname,omitempty" doc:"Host name in the container. Default: the node's on the host's network, and otherwise the child's ID with a fixed suffix. A named volume preserves it." since:"5"`
 	TTY      bool     `json:"tty,omitempty" doc:"Give the container a terminal." since:"5"`
-	Network  Network  `json:"network,omitempty" enum:"private,host" doc:"With private, the container has its own network, which is closed to the host and to other supervisors, and reaches its siblings by name. It excludes port. With host, it listens on the node's addresses. Default: private, unless the child has a port." since:"5"`
+	Network  Network  `json:"network,omitempty" enum:"private,internal,host" doc:"With private, the container has its own network, which is closed to the host and to other supervisors, and reaches its siblings by name. It excludes port. With internal, it also cannot connect to anything but its siblings. With host, it listens on the node's addresses. Default: private, unless the child has a port." since:"5"`
 	Tmpfs    []string `json:"tmpfs,omitempty" doc:"Paths in the container at which to mount memory, as PATH[:OPTIONS], such as /tmp:size=64m,mode=1777." since:"5"`
+
+	Networks []string `json:"networks,omitempty" doc:"Names of networks within the supervisor. A private container reaches only the siblings with which it shares one. Default: the network default." since:"13"`
+	DNS      []string `json:"dns,omitempty" doc:"IP addresses of the name servers for a container. Default: the host's." since:"13"`
 
 	ReadOnly        bool `json:"read_only,omitempty" doc:"Make the files of the container's image read-only. Volumes stay writable, and /run, /tmp and /var/tmp are in memory." since:"6"`
 	NoNewPrivileges bool `json:"no_new_privileges,omitempty" doc:"Keep the container's processes from gaining privileges through setuid programs or file capabilities." since:"6"`

@@ -44,6 +44,9 @@ type FlatCommand struct {
 	Network  json.RawMessage `json:"network,omitempty"`
 	Tmpfs    json.RawMessage `json:"tmpfs,omitempty"`
 
+	Networks json.RawMessage `json:"networks,omitempty"`
+	DNS      json.RawMessage `json:"dns,omitempty"`
+
 	ReadOnly        json.RawMessage `json:"read_only,omitempty"`
 	NoNewPrivileges json.RawMessage `json:"no_new_privileges,omitempty"`
 

@@ -3,6 +3,7 @@ package supervisor
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,24 +17,45 @@ const (
 	// NetworkPrivate is a network of the container's own. It accepts connections only from siblings and
 	// published ports, and reaches the siblings by name. It is the default of a container without a port.
 	NetworkPrivate Network = "private"
+	// NetworkInternal is like NetworkPrivate, but the container can connect only to its siblings.
+	NetworkInternal Network = "internal"
 	// NetworkHost is the network of the node. The cluster stores it as a spec without a network.
 	NetworkHost Network = "host"
 )
 
-const maxAliases = 16
+// IsPrivate reports whether n is NetworkPrivate or NetworkInternal.
+func (n Network) IsPrivate() bool { return n == NetworkPrivate || n == NetworkInternal }
+
+// DefaultNetwork is the name of the network of a child that lists none in ExecArgs.Networks.
+const DefaultNetwork = "default"
+
+// Limits of one child.
+const (
+	maxAliases     = 16
+	maxNetworks    = 32
+	maxNameServers = 8
+)
 
 // maxAlias is the longest name in the DNS.
 const maxAlias = 253
 
 var aliasSyntax = regexp.MustCompile(`^\w[\w.-]*$`)
 
-// IsPrivate reports whether the child is a container with NetworkPrivate.
-func (c *ChildSpec) IsPrivate() bool { return c.command().network().Network == NetworkPrivate }
+// IsPrivate reports whether the child is a container with NetworkPrivate or NetworkInternal.
+func (c *ChildSpec) IsPrivate() bool { return c.command().network().Network.IsPrivate() }
+
+// Networks returns the names of the networks in which the child meets its siblings.
+func (c *ChildSpec) Networks() []string {
+	if names := c.command().networks(); len(names) > 0 {
+		return names
+	}
+	return []string{DefaultNetwork}
+}
 
 // HasOwnNetwork reports whether the child is a container that does not use the host's network.
 func (c *ChildSpec) HasOwnNetwork() bool {
 	n := c.command().network()
-	return n.Network == NetworkPrivate || n.ContainerPort != 0
+	return n.Network.IsPrivate() || n.ContainerPort != 0
 }
 
 // LacksNetwork reports whether the child is a container with neither a network nor a port. In a request, that
@@ -63,19 +85,42 @@ func (v *validator) execNetwork(o *object, a *ExecArgs) {
 	case !o.given("network") || o.bad["network"]:
 	case !o.given("image"):
 		o.wrong("network", "network requires image")
-	case a.Network != NetworkPrivate && a.Network != NetworkHost:
-		o.wrong("network", "%.100q is not a network; use private or host", string(a.Network))
+	case !a.Network.IsPrivate() && a.Network != NetworkHost:
+		o.wrong("network", "%.100q is not a network; use private, internal or host", string(a.Network))
 	}
+	if len(a.Networks) > maxNetworks {
+		o.wrong("networks", "%d networks exceed the limit of %d", len(a.Networks), maxNetworks)
+	} else if i := slices.IndexFunc(a.Networks, isNoNetworkName); i >= 0 {
+		o.wrong("networks", "%.100q cannot be the name of a network; use letters, digits, dots, hyphens and underscores", a.Networks[i])
+	}
+	switch i := slices.IndexFunc(a.DNS, isNoNameServer); {
+	case len(a.DNS) > maxNameServers:
+		o.wrong("dns", "%d name servers exceed the limit of %d", len(a.DNS), maxNameServers)
+	case i >= 0:
+		o.wrong("dns", "%.100q cannot be a name server; use an IP address other than a loopback address", a.DNS[i])
+	case len(a.DNS) > 0 && a.Network == NetworkInternal:
+		o.wrong("dns", "a container with network: internal reaches no name server; remove dns")
+	}
+}
+
+func isNoNetworkName(name string) bool { return len(name) > maxAlias || !aliasSyntax.MatchString(name) }
+
+// isNoNameServer refuses the addresses that would mean the node itself, because it forwards a container's queries.
+func isNoNameServer(text string) bool {
+	addr, err := netip.ParseAddr(text)
+	return err != nil || addr.Zone() != "" || addr.IsLoopback() || addr.Unmap().IsUnspecified()
 }
 
 // network validates the fields of a child that depend on its command's network.
 func (v *validator) network(at string, c ChildSpec, a *ExecArgs) {
 	switch {
-	case a.Network == NetworkPrivate && c.Port != 0:
+	case a.Network.IsPrivate() && c.Port != 0:
 		v.add(at+"port",
 			"a private container has no port on the host; use container_port instead, and publish it if clients outside its supervisor need it")
 	case a.Network == NetworkHost && a.ContainerPort != 0:
 		v.add(at+"args[0].container_port", "a container on the host's network has no container_port; use port instead")
+	case len(a.Networks) > 0 && (a.Network == NetworkHost || c.Port != 0):
+		v.add(at+"args[0].networks", "networks requires a private container; remove port or network: host")
 	}
 }
 

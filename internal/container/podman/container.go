@@ -116,7 +116,7 @@ func (e *Engine) RunArgs(ctx context.Context, c Container) ([]string, error) {
 	notifies := p.Watchdog > 0 || p.Ready != nil && p.Ready.Notify
 	add(notifies, "--sdnotify=container")
 	add(!notifies, "--sdnotify=conmon")
-	private := p.Network == sup.NetworkPrivate
+	private := p.Network.IsPrivate()
 	bridge := private || p.ContainerPort != 0
 	add(!bridge, "--network=host")
 	add(bridge, "--network=bridge")
@@ -124,6 +124,10 @@ func (e *Engine) RunArgs(ctx context.Context, c Container) ([]string, error) {
 	if private {
 		args = append(args, "--hooks-dir="+c.Hooks, "--no-hosts", "--volume="+c.Hosts+":/etc/hosts:ro", "--dns=127.0.0.11")
 	}
+	for _, server := range p.DNS {
+		add(!private, "--dns=%s", server) // otherwise the node forwards the queries
+	}
+	add(p.Network == sup.NetworkInternal, "--cap-drop=NET_RAW") // packet sockets bypass the firewall
 	add(p.User != "", "--user=%s", strings.TrimSuffix(p.User+":"+p.Group, ":"))
 	add(p.Dir != "", "--workdir=%s", p.Dir)
 	add(p.Umask != "", "--umask=%s", p.Umask)

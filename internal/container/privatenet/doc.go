@@ -7,7 +7,8 @@
 // # Siblings
 //
 // Siblings are the children and replica sets of the same supervisor, not those of its sub-supervisors.
-// Connections are balanced like those of a published port.
+// Connections are balanced like those of a published port. If containers list networks, each knows and
+// reaches only the siblings with which it shares one, which the proxies at both ends check.
 //
 //   - A private container: Any TCP port on which it listens at 0.0.0.0. Its loopback ports stay
 //     private.
@@ -32,9 +33,10 @@
 // The names are in the container's /etc/hosts. As under Docker, /etc/resolv.conf names the server
 // 127.0.0.11, which knows them too. In nginx, write "resolver 127.0.0.11;".
 //
-// That server forwards other names to the servers in the host's /etc/resolv.conf, and waits up to 10 s
-// for an answer. If a server is silent for a second, it also asks the next one. A container can have
-// 4,096 queries open. Lookups continue while the node hangs or restarts in place.
+// That server forwards other names to the servers in the host's /etc/resolv.conf, or to those in the
+// field dns, and waits up to 10 s for an answer. If a server is silent for a second, it also asks the
+// next one. It forwards nothing for an internal container. A container can have 4,096 queries open.
+// Lookups continue while the node hangs or restarts in place.
 //
 // The container keeps the host's search domains and, unlike under Docker, does not get ndots:0. A
 // program that skips /etc/hosts may therefore try db.example.com before db. Give it the name db. if

@@ -16,17 +16,34 @@ import (
 	"github.com/supnode/supnode/internal/host/inplace"
 )
 
+// Container describes a private container.
+type Container struct {
+	Addr        netip.Addr
+	Names       []string // its own
+	Siblings    []string
+	IsInternal  bool     // it may connect only to its siblings
+	NameServers []string // in place of the host's
+}
+
 // SetUp installs the rules, writes the hosts file and returns the listener for the siblings' addresses.
-// The calling thread must be in the network of the container, whose address and names are addr and own.
-func (d Dir) SetUp(ctx context.Context, addr netip.Addr, own, siblings []string) (inplace.Socket, error) {
+// The calling thread must be in the network of the container.
+func (d Dir) SetUp(ctx context.Context, c Container) (inplace.Socket, error) {
 	if err := NetworkRules().install(ctx, 0); err != nil {
 		return nil, err
 	}
-	hosts := fmt.Sprintf("127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n%s %s\n", addr, strings.Join(own, " "))
-	if host, ok := gateway(); ok {
+	if c.IsInternal {
+		if err := internalRules.install(ctx, 0); err != nil {
+			return nil, err
+		}
+	}
+	hosts := fmt.Sprintf("127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n%s %s\n", c.Addr, strings.Join(c.Names, " "))
+	if c.IsInternal || len(c.NameServers) > 0 {
+		hosts += nameServersLine + strings.Join(c.NameServers, ",") + "\n"
+	}
+	if host, ok := gateway(); ok && !c.IsInternal {
 		hosts += host.String() + " host.containers.internal host.docker.internal\n"
 	}
-	if err := cmp.Or(os.WriteFile(d.Hosts(), []byte(hosts), 0o644), d.AddHosts(siblings)); err != nil {
+	if err := cmp.Or(os.WriteFile(d.Hosts(), []byte(hosts), 0o644), d.AddHosts(c.Siblings)); err != nil {
 		return nil, err
 	}
 	var config net.ListenConfig

@@ -25,7 +25,10 @@ import (
 var container = netip.MustParseAddr("10.88.0.2")
 
 // enterNetwork moves the test's goroutine into a new network like that of a container with the sibling db.
-func enterNetwork(t *testing.T) (Dir, inplace.Socket) {
+func enterNetwork(t *testing.T) (Dir, inplace.Socket) { return enterNetworkOf(t, Container{}) }
+
+func enterNetworkOf(t *testing.T, c Container) (Dir, inplace.Socket) {
+	c.Addr, c.Names, c.Siblings = container, []string{"web"}, []string{"db"}
 	runtime.LockOSThread() // the thread ends with the test
 	if err := errors.Join(Check(), unix.Unshare(unix.CLONE_NEWNET)); err != nil {
 		t.Skip("needs root, and nftables or iptables:", err)
@@ -36,7 +39,7 @@ func enterNetwork(t *testing.T) (Dir, inplace.Socket) {
 		t.Skipf("needs ip and veth devices: %v: %s", err, out)
 	}
 	dir := Dir(t.TempDir())
-	socket, err := dir.SetUp(t.Context(), container, []string{"web"}, []string{"db"})
+	socket, err := dir.SetUp(t.Context(), c)
 	check(t, err)
 	t.Cleanup(func() { socket.Close() })
 	return dir, socket
@@ -57,6 +60,7 @@ func TestEitherProgramInstallsTheRules(t *testing.T) {
 			t.Run("clients", TestContainerSeesTheAddressOfItsClient)
 			t.Run("siblings", testSiblingsAreRedirected)
 			t.Run("bridge", testBridgeCannotConnect)
+			t.Run("internal", testInternalContainerReachesOnlySiblings)
 		})
 	}
 }
@@ -72,6 +76,39 @@ func testSiblingsAreRedirected(t *testing.T) {
 	defer accepted.Close()
 	if got, err := Destination(accepted); got != db {
 		t.Errorf("Destination() = %v, %v, want %v", got, err, db)
+	}
+}
+
+func testInternalContainerReachesOnlySiblings(t *testing.T) {
+	dir, _ := enterNetworkOf(t, Container{IsInternal: true})
+	check(t, RouteReplies())
+	own, err := net.Listen("tcp4", ":80")
+	check(t, err)
+	defer own.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for to, want := range map[netip.Addr]error{AddressOf("db"): nil, netip.MustParseAddr("10.88.0.1"): unix.ECONNREFUSED} {
+		conn, err := Dial(ctx, netip.AddrPortFrom(to, 80))
+		if !errors.Is(err, want) {
+			t.Errorf("connecting to %s: got %v, want %v", to, err, want)
+		} else if err == nil {
+			conn.Close()
+		}
+	}
+	visitor, err := Dial(WithClient(ctx, netip.MustParseAddr("203.0.113.2")), netip.AddrPortFrom(container, 80))
+	check(t, err)
+	visitor.Close()
+	reply, _ := answerLocally(dir.Hosts(), new(dns.Msg).SetQuestion("other.test.", dns.TypeA))
+	if reply == nil || reply.Rcode != dns.RcodeNameError {
+		t.Errorf("the resolver answers %v for a foreign name, want NXDOMAIN without forwarding", reply)
+	}
+}
+
+func TestQueriesGoToTheContainersNameServers(t *testing.T) {
+	dir, _ := enterNetworkOf(t, Container{NameServers: []string{"192.0.2.53", "2001:db8::53"}})
+	reply, servers := answerLocally(dir.Hosts(), new(dns.Msg).SetQuestion("other.test.", dns.TypeA))
+	if got, want := strings.Join(servers, " "), "192.0.2.53:53 [2001:db8::53]:53"; reply != nil || got != want {
+		t.Errorf("answerLocally() = %v, %s, want no reply and %s", reply, got, want)
 	}
 }
 

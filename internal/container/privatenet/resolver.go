@@ -60,7 +60,8 @@ func (r *Resolver) ServeUDP(ctx, stop context.Context, conn net.PacketConn, host
 		if query.Unpack(slices.Clone(buffer[:n])) != nil || query.Response {
 			continue
 		}
-		if reply := answerLocally(hosts, query); reply != nil {
+		reply, servers := answerLocally(hosts, query)
+		if reply != nil {
 			sendUDP(conn, client, query, reply)
 			continue
 		}
@@ -71,7 +72,7 @@ func (r *Resolver) ServeUDP(ctx, stop context.Context, conn net.PacketConn, host
 		}
 		forwards.Go(func() {
 			defer func() { <-open }()
-			sendUDP(conn, client, query, r.forward(ctx, "udp", active, query))
+			sendUDP(conn, client, query, r.forward(ctx, "udp", servers, active, query))
 		})
 	}
 }
@@ -114,9 +115,9 @@ func (r *Resolver) serveClient(ctx, stop context.Context, conn *dns.Conn, active
 		if err != nil {
 			return
 		}
-		reply := answerLocally(hosts, query)
+		reply, servers := answerLocally(hosts, query)
 		if reply == nil {
-			reply = r.forward(ctx, "tcp", active, query)
+			reply = r.forward(ctx, "tcp", servers, active, query)
 		}
 		reply.Compress = true
 		_ = conn.SetWriteDeadline(time.Now().Add(idleTimeout))
@@ -135,16 +136,31 @@ func emptyReply(query *dns.Msg, code int) *dns.Msg {
 	return reply
 }
 
-// answerLocally returns nil if a query must be forwarded. For a name in the hosts file, types other than A get
-// an empty answer, because clients take NXDOMAIN for AAAA to mean that the name has no address at all.
-func answerLocally(hosts string, query *dns.Msg) *dns.Msg {
+// nameServersLine begins the comment in a hosts file that lists the container's own name servers, with commas between
+// them. If the list is empty, nothing is forwarded. The file keeps this setting through restarts of the node.
+const nameServersLine = "#nameservers="
+
+// answerLocally returns no reply if a query must be forwarded, to the given servers or else to the host's. For a name
+// in the hosts file, types other than A get an empty answer, because clients take NXDOMAIN for AAAA to mean that the
+// name has no address at all.
+func answerLocally(hosts string, query *dns.Msg) (_ *dns.Msg, servers []string) {
 	// The host's servers may accept updates from the host, which a container must not send in its name.
 	if query.Opcode != dns.OpcodeQuery || len(query.Question) != 1 {
-		return emptyReply(query, dns.RcodeNotImplemented)
+		return emptyReply(query, dns.RcodeNotImplemented), nil
 	}
 	q := query.Question[0]
-	text, _ := os.ReadFile(hosts) // it is gone once the container has exited
+	text, err := os.ReadFile(hosts)
+	if err != nil { // the container has exited, or no descriptor is left; either way, it may be an internal one
+		return emptyReply(query, dns.RcodeServerFailure), nil
+	}
+	hasOwnServers := false
 	for line := range strings.Lines(string(text)) {
+		if list, found := strings.CutPrefix(strings.TrimSpace(line), nameServersLine); found {
+			hasOwnServers = true
+			for _, ip := range strings.FieldsFunc(list, func(r rune) bool { return r == ',' }) {
+				servers = append(servers, net.JoinHostPort(ip, "53"))
+			}
+		}
 		addr, names, _ := strings.Cut(line, " ")
 		if !slices.ContainsFunc(strings.Fields(names), func(name string) bool { return strings.EqualFold(name+".", q.Name) }) {
 			continue
@@ -157,7 +173,10 @@ func answerLocally(hosts string, query *dns.Msg) *dns.Msg {
 				},
 			}
 		}
-		return reply
+		return reply, nil
 	}
-	return nil
+	if hasOwnServers && len(servers) == 0 {
+		return emptyReply(query, dns.RcodeNameError), nil
+	}
+	return nil, servers
 }

@@ -47,6 +47,28 @@ COMMIT
 	}
 }
 
+// internalRules keep a container from connecting out. A packet for a sibling or the resolver has a loopback address
+// by then, but the filter still sees its former interface.
+var internalRules = Rules{
+	Nft: `table inet supnode {
+	chain internal {
+		type filter hook output priority 10;
+		oifname "lo" accept
+		ip daddr 127.0.0.0/8 accept
+		reject
+	}
+}
+`,
+	IPv4: `*filter
+-A OUTPUT ! -o lo ! -d 127.0.0.0/8 -j REJECT
+COMMIT
+`,
+	IPv6: `*filter
+-A OUTPUT ! -o lo -j REJECT
+COMMIT
+`,
+}
+
 // The kernel would complete a handshake with the listener whether or not the sibling listens. The gate
 // therefore holds each SYN in a netfilter queue until the proxy has decided. While no proxy reads the queue,
 // as during a restart in place, packets pass and connections wait in the listener's backlog.

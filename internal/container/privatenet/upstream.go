@@ -20,14 +20,17 @@ const (
 	denialAfter = 4 * time.Second
 )
 
-// forward returns the reply of the upstream servers. It first waits for room in active.
-func (r *Resolver) forward(ctx context.Context, network string, active chan struct{}, query *dns.Msg) *dns.Msg {
+// forward returns the reply of the servers, which default to the upstream ones. It first waits for room in active.
+func (r *Resolver) forward(ctx context.Context, network string, servers []string, active chan struct{}, query *dns.Msg) *dns.Msg {
+	if len(servers) == 0 {
+		servers = r.upstream()
+	}
 	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
 	defer cancel()
 	select {
 	case active <- struct{}{}:
 		defer func() { <-active }()
-		reply := askInTurn(ctx, r.upstream(), func(ctx context.Context, server string) *dns.Msg {
+		reply := askInTurn(ctx, servers, func(ctx context.Context, server string) *dns.Msg {
 			return r.exchange(ctx, network, server, query.Copy()) // packing modifies it
 		})
 		if reply != nil {

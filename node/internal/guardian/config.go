@@ -80,8 +80,8 @@ type Network interface {
 	// Siblings returns the host names for a private container, and whether the node knows of that
 	// container yet. outdated is closed when the results may have changed.
 	Siblings(sup.Key, sup.Incarnation) (names []string, listed bool, outdated <-chan struct{})
-	// ServeSiblings serves the listener of a supervisor's private container until remove closes it.
-	ServeSiblings(sup.Name, inplace.Socket) (remove func())
+	// ServeSiblings serves the listener of a private container until remove closes it.
+	ServeSiblings(sup.Key, inplace.Socket) (remove func())
 	// ServeMappedPort serves the host's port of a container until remove closes it.
 	ServeMappedPort(sup.Key, sup.Incarnation, inplace.Socket) (remove func())
 	// ServeDNS serves the name server of a private container until remove closes its sockets.

@@ -35,7 +35,7 @@ func (p Program) stopSignal() unix.Signal {
 	return unix.SIGTERM
 }
 
-func (p Program) isPrivate() bool { return p.Network == sup.NetworkPrivate }
+func (p Program) isPrivate() bool { return p.Network.IsPrivate() }
 
 func (p Program) ownNetwork() bool { return p.ContainerPort != 0 || p.isPrivate() }
 

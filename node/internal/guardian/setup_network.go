@@ -20,6 +20,7 @@ import (
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/agent"
 	"github.com/supnode/supnode/node/internal/guardian/internal/proc"
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 // A private container waits in an OCI hook, before its program starts, until the node has entered its
@@ -83,7 +84,7 @@ func (r *Runner) resumeSockets(ctx context.Context, t *task, socket inplace.Sock
 // serveSockets serves a container's listener and its resolver until ctx is done, and then closes them,
 // because open sockets keep the network namespace alive.
 func (r *Runner) serveSockets(ctx context.Context, t *task, socket inplace.Socket) error {
-	remove := r.config.Network.ServeSiblings(t.spawn.Key.Supervisor, socket)
+	remove := r.config.Network.ServeSiblings(t.spawn.Key, socket)
 	r.work.Go(func() { <-ctx.Done(); remove() })
 	namespace, err := privatenet.NamespaceOf(socket)
 	if err != nil {
@@ -214,7 +215,10 @@ func (r *Runner) enterNetwork(ctx context.Context, t *task, dir privatenet.Dir, 
 	enterErr := inNetwork(namespace, func() {
 		var addr netip.Addr
 		if addr, err = bridgeAddr(); err == nil {
-			socket, err = dir.SetUp(ctx, addr, ownNames, names)
+			socket, err = dir.SetUp(ctx, privatenet.Container{
+				Addr: addr, Names: ownNames, Siblings: names,
+				IsInternal: t.program.Network == sup.NetworkInternal, NameServers: t.program.DNS,
+			})
 		}
 		if err != nil {
 			return

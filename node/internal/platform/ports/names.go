@@ -18,14 +18,18 @@ func (p *Publisher) Siblings(k sup.Key, inc sup.Incarnation) (names []string, li
 		return nil, false, t.outdated
 	}
 	for _, sibling := range t.Networks[i].Siblings {
-		names = append(names, sibling.Names()...)
+		if t.Networks[i].Reaches(k.Child, sibling.ID) {
+			names = append(names, sibling.Names()...)
+		}
 	}
 	return names, slices.ContainsFunc(t.Networks[i].Clients, func(b fsm.Backend) bool { return b.Key == k && b.Inc == inc }), t.outdated
 }
 
 // ServeSiblings implements guardian.Network.
-func (p *Publisher) ServeSiblings(n sup.Name, socket inplace.Socket) (remove func()) {
-	return p.Proxy.Listen(proxy.NamesListener(n), socket)
+func (p *Publisher) ServeSiblings(k sup.Key, socket inplace.Socket) (remove func()) {
+	l := proxy.NamesListener(k.Supervisor)
+	l.Target.Key = k
+	return p.Proxy.Listen(l, socket)
 }
 
 // ServeMappedPort implements guardian.Network.

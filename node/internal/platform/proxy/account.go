@@ -39,6 +39,7 @@ func (a *account) fail(err error) {
 
 // account returns the account of a listener. Only the goroutine that receives messages may call it.
 func (s *server) account(l Listener) *account {
+	l = l.counted()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.accounts[l] == nil {

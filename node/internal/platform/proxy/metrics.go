@@ -58,6 +58,7 @@ func newMetrics(log hclog.Logger) *metrics {
 }
 
 func (m *metrics) add(l Listener) {
+	l = l.counted()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.totals[l] == nil {
@@ -67,6 +68,7 @@ func (m *metrics) add(l Listener) {
 }
 
 func (m *metrics) remove(l Listener) {
+	l = l.counted()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.totals[l].sockets--; m.totals[l].sockets == 0 {

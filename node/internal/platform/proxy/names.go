@@ -19,21 +19,32 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// KindNames is a listener in the network of a private container. Its name is the container's supervisor.
+// KindNames is a listener in the network of a private container. Its name is the container's supervisor,
+// and the key of its Target is the container's.
 const KindNames Kind = "names"
 
 // NamesListener returns the listener of a supervisor's private containers.
 func NamesListener(n sup.Name) Listener { return Listener{Kind: KindNames, Name: string(n)} }
 
+// counted returns the listener under which the connections of l are counted and limited.
+func (l Listener) counted() Listener {
+	if l.Kind == KindNames {
+		return NamesListener(sup.Name(l.Name))
+	}
+	return l
+}
+
 // siblingRequest names a port of a sibling.
 type siblingRequest struct {
 	Supervisor sup.Name       `json:"supervisor"`
 	To         netip.AddrPort `json:"to"`
+	Client     sup.ChildID    `json:"client,omitempty"`
 }
 
 // network is an index of an fsm.Network.
 type network struct {
 	account *account
+	reaches func(client, sibling sup.ChildID) bool
 	clients map[sup.NodeName]bool // the nodes that run a private container
 	names   map[netip.Addr]*name
 }
@@ -42,7 +53,7 @@ type network struct {
 type name struct {
 	text     string
 	rival    string // another name with the same address
-	backends []fsm.SiblingBackend
+	siblings []fsm.Sibling
 	turn     atomic.Uint64
 
 	// See fsm.Sibling.
@@ -53,7 +64,10 @@ type name struct {
 func newNetworks(networks []fsm.Network, account func(Listener) *account) map[sup.Name]*network {
 	all := map[sup.Name]*network{}
 	for _, from := range networks {
-		n := &network{account(NamesListener(from.Supervisor)), map[sup.NodeName]bool{}, map[netip.Addr]*name{}}
+		n := &network{
+			account: account(NamesListener(from.Supervisor)), reaches: from.Reaches,
+			clients: map[sup.NodeName]bool{}, names: map[netip.Addr]*name{},
+		}
 		all[from.Supervisor] = n
 		for _, c := range from.Clients {
 			n.clients[c.Node] = true
@@ -66,7 +80,7 @@ func newNetworks(networks []fsm.Network, account func(Listener) *account) map[su
 					n.names[addr].turn.Store(uint64(rand.Uint32()))
 				}
 				host := n.names[addr]
-				host.backends = append(host.backends, sibling.Backends...)
+				host.siblings = append(host.siblings, sibling)
 				host.starting = host.starting || !sibling.Settled
 				host.launchedAt = max(host.launchedAt, sibling.LaunchedAt)
 				if !strings.EqualFold(host.text, text) {
@@ -99,13 +113,15 @@ func (t *table) siblingPool(q siblingRequest) (*pool, error) {
 		return nil, fmt.Errorf("the names %s and %s have the same address; change one of them", host.text, host.rival)
 	}
 	var backends []fsm.Backend
-	for _, b := range host.backends {
-		if b.AllPorts {
-			b.Backend.Port = port
+	isReached := false
+	for _, sibling := range host.siblings {
+		if n.reaches(q.Client, sibling.ID) {
+			isReached = true
+			backends = append(backends, backendsAt(sibling, port)...)
 		}
-		if b.AllPorts || b.Declared == 0 || b.Declared == port {
-			backends = append(backends, b.Backend)
-		}
+	}
+	if !isReached {
+		return nil, fmt.Errorf("%s shares no network with %s", q.Client, host.text)
 	}
 	if len(backends) == 0 {
 		return nil, fmt.Errorf("no replica of %s is running with port %d", host.text, port)
@@ -113,6 +129,19 @@ func (t *table) siblingPool(q siblingRequest) (*pool, error) {
 	p := newPool(backends, streamRequest{Sibling: &q}, n.account)
 	p.turn = &host.turn
 	return p, nil
+}
+
+// backendsAt returns the replicas of a sibling that serve a port, each with the port to which it leads.
+func backendsAt(sibling fsm.Sibling, port int) (backends []fsm.Backend) {
+	for _, b := range sibling.Backends {
+		if b.AllPorts {
+			b.Backend.Port = port
+		}
+		if b.AllPorts || b.Declared == 0 || b.Declared == port {
+			backends = append(backends, b.Backend)
+		}
+	}
+	return backends
 }
 
 // admitSibling returns the backend that a node asks for, if that node runs a private sibling of it.
@@ -134,7 +163,7 @@ func (t *table) admitSibling(from sup.NodeName, q streamRequest) (*pool, *fsm.Ba
 // serveNames serves the connections of a private container to its siblings. opened is the message with opOpened.
 func (s *server) serveNames(l *listener, opened message) {
 	g := &gate{listener: l, connect: func(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
-		return s.connectSibling(ctx, siblingRequest{sup.Name(l.Name), to})
+		return s.connectSibling(ctx, siblingRequest{Supervisor: sup.Name(l.Name), To: to, Client: l.Target.Key.Child})
 	}}
 	s.unsettled.Add(1) // the next proxy cannot serve the gate before this one has left it
 	s.serving.Go(func() {

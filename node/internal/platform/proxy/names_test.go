@@ -20,7 +20,7 @@ func namesTable(siblings ...fsm.Sibling) *table {
 }
 
 func askFor(n sup.Name, host string, port uint16) siblingRequest {
-	return siblingRequest{n, netip.AddrPortFrom(privatenet.AddressOf(host), port)}
+	return siblingRequest{Supervisor: n, To: netip.AddrPortFrom(privatenet.AddressOf(host), port)}
 }
 
 func TestSiblingsAreAdmittedOnlyFromTheirSupervisor(t *testing.T) {
@@ -51,6 +51,23 @@ func TestSiblingsAreAdmittedOnlyFromTheirSupervisor(t *testing.T) {
 		}
 		if got != c.want {
 			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}
+
+func TestNodeOfASiblingAdmitsOnlyClientsOfItsNetworks(t *testing.T) {
+	db := backendOn("n2", "db", true)
+	shop := fsm.Network{
+		Supervisor: "shop", Clients: []fsm.Backend{{Node: "n1"}},
+		Siblings: []fsm.Sibling{{ID: "db", Backends: []fsm.SiblingBackend{{Backend: db, AllPorts: true}}}},
+		Joined:   map[sup.ChildID][]string{"db": {"back"}, "api.1": {"front", "back"}, "web": {"front"}},
+	}
+	table := newTable(&Config{Node: "n2", Services: fsm.Services{Networks: []fsm.Network{shop}}}, func(Listener) *account { return nil })
+	for client, want := range map[sup.ChildID]bool{"api.1": true, "web": false, "unknown": false, "": false} {
+		q := askFor("shop", "db", 5432)
+		q.Client = client
+		if _, _, err := table.admit("n1", streamRequest{Sibling: &q, Run: idOf(&db)}); (err == nil) != want {
+			t.Errorf("connecting from %q to db: got the error %v, want success %t", client, err, want)
 		}
 	}
 }
