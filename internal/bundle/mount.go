@@ -30,6 +30,13 @@ func (m Mount) Hides(name string) bool {
 // OpenMount is like Open for a directory that is mounted.
 func OpenMount(dir string, m Mount) (*Source, error) { return openDir(dir, nil, m) }
 
+// OpenPoints is like OpenMount for a directory that does not exist. The bundle has only the mount points.
+func OpenPoints(dir string, m Mount) (s *Source, err error) {
+	s = &Source{Path: dir, walk: m.withPoints(func(visitor) error { return nil })}
+	s.Summary, err = summarize(s.walk, nil)
+	return s, err
+}
+
 // withPoints returns a walker that visits the mount points after the entries of walk.
 func (m Mount) withPoints(walk walker) walker {
 	return func(visit visitor) error {

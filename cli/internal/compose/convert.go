@@ -16,6 +16,8 @@ import (
 	"github.com/supnode/supnode/cli/internal/compose/cause"
 	"github.com/supnode/supnode/cli/internal/compose/classify"
 	"github.com/supnode/supnode/cli/internal/compose/keys"
+	"github.com/supnode/supnode/cli/internal/compose/library"
+	"github.com/supnode/supnode/cli/internal/compose/proxylabels"
 	"github.com/supnode/supnode/cli/internal/compose/yamltree"
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/internal/manifest/yamlfile"
@@ -58,6 +60,8 @@ type Result struct {
 	Unresolved []sup.Image
 	Causes     []cause.Cause
 	Variables  map[string]string // of .env and the shell
+	// Unconfirmed has the open routes that only labels ask for. The proxy's own files may have protected them.
+	Unconfirmed proxylabels.Flags
 
 	services []*service // in the order of the manifest
 	sources  *sources
@@ -81,12 +85,15 @@ type converter struct {
 	refusals yamlfile.Errors
 	warned   map[string]bool
 	unfit    map[string]error // why directories that Git tracks cannot be uploaded
+
+	mergesNetworks bool // the project accepts one network for all services, as release 0.13 demanded
+	isSeparated    bool // two services share no network
 }
 
 // Convert returns the manifest of the project. Its error is a yamlfile.Errors with all refusals, and the result
 // then has only Causes and Volumes.
 func (p *Project) Convert(known Known) (*Result, error) {
-	defer silenceLibrary()()
+	defer library.Silence()()
 	// A directory that cannot be uploaded is converted again as a volume, which the cluster may have.
 	unfit := map[string]error{}
 	for {
@@ -103,7 +110,7 @@ func (p *Project) convert(known Known, unfit map[string]error) (*Result, error) 
 		origins: map[string]string{}, warned: map[string]bool{},
 	}
 	c.Result = Result{Name: p.config.Name, Variables: p.config.Environment,
-		Secrets: map[string]sup.SecretValue{}, Checks: map[sup.ChildID]Check{}, sources: p.sources}
+		Secrets: map[string]sup.SecretValue{}, Checks: map[sup.ChildID]Check{}, sources: p.sources, Unconfirmed: proxylabels.Flags{}}
 	if current, chosen := withoutAccept(p.model[extension])["compose"].(bool); chosen {
 		c.known.Legacy = !current
 	} else if known.Legacy {
@@ -117,6 +124,7 @@ func (p *Project) convert(known Known, unfit map[string]error) (*Result, error) 
 	for _, s := range c.services {
 		children = append(children, s.convert())
 	}
+	c.checkExternalNetworks()
 	if len(c.refusals) > 0 {
 		return &Result{Causes: c.Causes, Volumes: c.Volumes}, c.refusals.Sorted()
 	}
@@ -146,7 +154,7 @@ func (p *Project) convert(known Known, unfit map[string]error) (*Result, error) 
 	manifest.put("children", children)
 	var err error
 	if c.Manifest, err = json.Marshal(manifest); err != nil {
-		return nil, yamlfile.Errors{p.at().Error(err.Error())}
+		return nil, yamlfile.Errors{p.At().Error(err.Error())}
 	}
 	return &c.Result, nil
 }
@@ -185,16 +193,21 @@ func (c *converter) convertInactive() (children []object) {
 // checkProject checks the top-level keys. Those of a volume, network or file are checked when a service uses it.
 func (c *converter) checkProject() {
 	for _, key := range []string{"name", "include", extension} {
-		c.checkUnset(c.scalars(key))
+		c.checkUnset(c.Scalars(key))
 	}
-	if found := c.find("version"); len(found) > 0 {
+	if found := c.Find("version"); len(found) > 0 {
 		c.warn(found[0], "version is ignored: %s", keys.Rules["version"].Reason)
 	}
 	if !classify.IsDefault(c.model["models"]) {
-		c.refuse(c.at("models"), "models is not supported: %s", keys.Rules["models"].Reason)
+		c.refuse(c.At("models"), "models is not supported: %s", keys.Rules["models"].Reason)
 	}
 	if len(c.services) == 0 { // applying it would remove every service
-		c.refuse(c.at("services"), "the project has no active service; add one, or select a profile with --profile")
+		c.refuse(c.At("services"), "the project has no active service; add one, or select a profile with --profile")
+	}
+	for _, name := range sortedKeys(c.routes) {
+		if c.byName[name] == nil {
+			c.refuse(c.At("services"), "--route names %.140q, which is no active service", name)
+		}
 	}
 	c.checkExtension(c.model[extension], []string{extension}, "name", "children", "child_template", "strategy", "origin")
 	c.warnOfOverride()
@@ -204,14 +217,14 @@ func (c *converter) checkProject() {
 func (c *converter) checkExtension(value any, path []string, reserved ...string) {
 	fields, ok := value.(map[string]any)
 	if !ok && value != nil {
-		c.refuse(c.at(path...), "%s must be a mapping of manifest fields", extension)
+		c.refuse(c.At(path...), "%s must be a mapping of manifest fields", extension)
 	}
 	if _, ok := fields["accept"].([]any); !ok && fields["accept"] != nil {
-		c.refuse(c.at(append(path, "accept")...), "accept must be a list of the words that refusals name")
+		c.refuse(c.At(append(path, "accept")...), "accept must be a list of the words that refusals name")
 	}
 	for _, name := range reserved {
 		if _, set := fields[name]; set {
-			c.refuse(c.at(append(path, name)...), "%s cannot set %s, which follows from the Compose file", extension, name)
+			c.refuse(c.At(append(path, name)...), "%s cannot set %s, which follows from the Compose file", extension, name)
 		}
 	}
 }
@@ -222,7 +235,7 @@ func (c *converter) warnOfOverride() {
 		"compose.override.yaml", "compose.override.yml", "docker-compose.override.yaml", "docker-compose.override.yml",
 	} {
 		file := filepath.Join(c.dir, suffix)
-		if _, err := os.Stat(file); err == nil && !slices.ContainsFunc(c.docs, func(doc entry) bool {
+		if _, err := os.Stat(file); err == nil && !slices.ContainsFunc(c.Docs, func(doc entry) bool {
 			return filepath.Clean(doc.File) == file
 		}) {
 			c.Warnings = append(c.Warnings, file+" is not read; to use it, name it after this file")
@@ -234,11 +247,14 @@ func (c *converter) warnOfOverride() {
 func (s *service) declared(section, name string) {
 	all, _ := s.model[section].(map[string]any)
 	s.checkKeys(all[name], section+".*", []string{section, name})
-	s.checkUnset(s.scalars(section, name))
+	s.checkUnset(s.Scalars(section, name))
 }
 
 func withoutAccept(value any) map[string]any {
 	fields, _ := yamltree.Clone(value).(map[string]any)
+	if fields == nil {
+		fields = map[string]any{}
+	}
 	delete(fields, "accept")
 	return fields
 }
@@ -248,6 +264,10 @@ func accepted(value any, word string) bool {
 	fields, _ := value.(map[string]any)
 	list, _ := fields["accept"].([]any)
 	return slices.ContainsFunc(list, func(item any) bool { return item == word })
+}
+
+func (p *Project) projectAccepts(word string) bool {
+	return slices.Contains(p.accept, word) || accepted(p.model[extension], word)
 }
 
 func (c *converter) refuse(at entry, format string, args ...any) {
@@ -271,7 +291,7 @@ func (c *converter) warn(at entry, format string, args ...any) {
 	if !c.warned[e.Message] {
 		c.warned[e.Message] = true
 		place := fmt.Sprint("line ", e.Line)
-		if len(c.docs) > 1 || e.File != c.docs[0].File {
+		if len(c.Docs) > 1 || e.File != c.Docs[0].File {
 			place += " of " + e.File
 		}
 		c.Warnings = append(c.Warnings, place+": "+e.Message)
@@ -299,7 +319,7 @@ var childField = regexp.MustCompile(`^children\[(\d+)\]\.?(?:args\[0\]\.)?(\w*)`
 func (r *Result) Locate(fields []sup.FieldError) (located yamlfile.Errors) {
 	for _, e := range fields {
 		name, _, _ := strings.Cut(e.Location, ".")
-		at, prefix := r.sources.at(extension, name), e.Location
+		at, prefix := r.sources.At(extension, name), e.Location
 		if m := childField.FindStringSubmatch(e.Location); m != nil {
 			i, _ := strconv.Atoi(m[1])
 			s := r.services[min(i, len(r.services)-1)]
@@ -314,11 +334,11 @@ func (r *Result) Locate(fields []sup.FieldError) (located yamlfile.Errors) {
 
 // sourceOf returns the place and the name of the key from which a field of the service's child comes.
 func (s *service) sourceOf(field string) (at entry, key string) {
-	if found := s.find(s.path(extension, field)...); len(found) > 0 {
+	if found := s.Find(s.path(extension, field)...); len(found) > 0 {
 		return found[0], field
 	}
 	for _, key := range append(keys.OfField[field], field) {
-		if found := s.find(s.path(key)...); len(found) > 0 {
+		if found := s.Find(s.path(key)...); len(found) > 0 {
 			return found[0], key
 		}
 	}

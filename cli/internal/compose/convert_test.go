@@ -37,7 +37,7 @@ const shopFile = "testdata/shop/compose.yaml"
 var shell = []string{"FROM_SHELL=yes", "PG_VERSION=16"}
 
 func convertFile(t *testing.T, name string, known Known) (*Result, error) {
-	p, err := Load(t.Context(), Options{Files: []File{{name, must(os.ReadFile(name))}}, Environ: shell})
+	p, err := Load(t.Context(), Options{Files: []File{{name, must(os.ReadFile(name))}}, Environ: append(shell, "HOME=home")})
 	if err != nil {
 		return nil, err
 	}
@@ -132,8 +132,8 @@ func TestRefusals(t *testing.T) {
 		{text: "user: ${UNSET:?choose one}", want: "4:11: the variable UNSET is required: choose one"},
 		{text: "env_file: a.env", files: []string{"a.env", "A=s3cret$word"}, want: "the value of A refers to a variable that is not set"},
 		{text: "env_file: a.env", files: []string{"a.env", "A=1\nB='s3cret"}, want: "is invalid; write NAME=VALUE"},
-		{text: "env_file: a.env", files: []string{"a.env", "SELF=$SELF"}, want: "the value of SELF refers to a variable that is not set"},
-		{text: "env_file: a.env", files: []string{"a.env", "EARLY=$LATE\nLATE=1"}, want: "the value of EARLY refers to a variable that is not set"},
+		{text: "env_file: a.env", files: []string{"a.env", "SELF=$SELF"}, want: "the value of SELF refers to the variable SELF"},
+		{text: "env_file: a.env", files: []string{"a.env", "EARLY=$LATE\nLATE=1"}, want: "the value of EARLY refers to the variable LATE"},
 		{text: "init: true\ninclude: [b/c.yaml, c/c.yaml]", want: "b/c.yaml:1:32: the variable U is not set", files: []string{
 			"b/c.yaml", "services: {b: {image: x, user: $U}}", "c/c.yaml", "services: {c: {image: x, user: $U}}", "c/.env", "U=1"}},
 		{text: "init: true\ninclude: [{path: b/c.yaml, project_directory: .}]", want: "base.yaml:1:32: user would put", files: []string{
@@ -164,13 +164,20 @@ func TestRefusals(t *testing.T) {
 		{text: "user: $HOOK_SECRET_PATH", files: []string{".env", "HOOK_SECRET_PATH=s3cret"}, want: "the value of HOOK_SECRET_PATH"},
 		{text: "user: $KEYCLOAK_PASSWORD", files: []string{".env", "KEYCLOAK_PASSWORD=s3cret"}, want: "the value of KEYCLOAK_PASSWORD"},
 		{text: "volumes: [./app.conf:/app.conf]", want: "4:15: app.conf does not exist"},
-		{text: "volumes: [./site:/site:ro]", want: "4:15: site does not exist"},
+		{text: "volumes: [./site:/site:ro]", want: "4:15: site does not exist", accept: "missing-mounts"},
 		{text: "volumes: [./d:/a, ./d/e:/b]", want: "./d/e is inside ./d"},
 		{text: "volumes: [./dd:/a, dd:/b]", want: "would both be the volume d"},
 		{text: "volumes: [dd:/a, old:/b]\nname: p\nvolumes: {dd: {}, old: {name: dd}}", want: "the volume p_dd and the volume dd would both be"},
 		{text: "volumes: [dd:/a]\n    scale: 2", want: "a has replicas"},
-		{text: "networks: [m]\n  b: {image: x}\nnetworks: {m: {}}", want: "networks separate b from a", accept: "networks"},
-		{text: "networks: [m]\nnetworks: {m: {internal: true}}", want: "5:16: network m is internal", accept: "networks"},
+		{text: "networks: [m]\nnetworks: {m: {external: true}}", want: "5:16: network m is external", accept: "networks"},
+		{text: "expose: [81]\n    networks: [m]\nnetworks: {m: {external: true}}", want: "--route a=HOST:81", accept: "external-network"},
+		{text: "dns: 127.0.0.1", want: "4:5: dns is not supported", accept: "dns"},
+		{text: "dns: 10.0.0.2\n  b: {image: x, networks: {default: {ipv4_address: 10.0.0.2}}}", want: "4:5: dns is not supported"},
+		{text: "cap_add: [SYS_NICE, NET_ADMIN]", want: "cap_add is not supported", accept: "cap_add"},
+		{text: "user: $B", files: []string{".env", "A=${HOST}\nB=$A"}, want: "value of B refers to the variable HOST", accept: "unset.HOST"},
+		{text: "env_file: a.env", files: []string{"a.env", "URL=$HOST/a"}, want: "refers to the variable HOST", accept: "unset.HOST"},
+		{text: "env_file: a.env", files: []string{"a.env", "URL=u:a$s3cret@db"}, want: "the value of URL refers to a variable"},
+		{text: "env_file: a.env", files: []string{"a.env", "PASSWORD=a$B"}, want: "the value of PASSWORD refers to a variable"},
 		{text: "network_mode: none", want: "4:5: network_mode"},
 		{text: "init: true\n  A: {image: x}", want: "are the same host name"},
 		{text: "init: true\n  .b: {image: x}", want: `5:3: ".b" cannot be the ID`},
@@ -212,13 +219,16 @@ func TestPWDIsMountedOnlyFromTheProjectsDirectory(t *testing.T) {
 		{mount, filepath.Dir(dir), "$PWD depends"},
 		{"include: [sub/c.yaml]", dir, "$PWD depends"},
 		{"services: {a: {extends: {file: sub/c.yaml, service: a}}}", dir, "$PWD depends"},
-		{"services: {a: {image: x, environment: [A=$PWD]}}", dir, "$PWD depends"},
+		{"services: {a: {image: x, environment: [A=$PWD/a]}}", dir, dir + "/a"},
+		{"services: {a: {image: x, environment: {A: $PWD/a}, volumes: [$PWD/data:/d]}}", dir, dir + "/a"},
+		{"services: {a: {image: x, environment: {A: $PWD/a}, x-supnode: {accept: [PWD]}}}", dir, "./a"},
+		{"services: {a: {image: x, working_dir: $PWD}}", dir, "$PWD depends"},
 	} {
 		p := must(Load(t.Context(), Options{Files: []File{{"compose.yaml", []byte(c.text)}}, Environ: []string{"PWD=" + c.pwd}}))
 		r, err := p.Convert(Known{})
 		got := fmt.Sprint(err)
 		if err == nil {
-			got = string(r.Manifest)
+			got = string(r.Manifest) + string(r.Environment("a"))
 		}
 		if !strings.Contains(got, c.want) {
 			t.Errorf("%+v: got %s", c, got)
@@ -234,6 +244,18 @@ func TestConversions(t *testing.T) {
 		files      []string
 	}{
 		{text: "a: {image: data, tmpfs: /cache}", want: `"volumes":["a-var-db:/var/db"]`},
+		{text: "a: {image: x, networks: [m]}\n  b: {image: x}\nnetworks: {m: {}}", want: `"private","networks":["m"]`},
+		{text: "a: {image: x, networks: [m, n]}\n  b: {image: x, networks: [m]}\nnetworks: {m: {}, n: {}}", want: `"private","shutdown`},
+		{text: "a: {image: x, networks: [m]}\n  b: {image: x, networks: [n]}\nnetworks: {m: {name: o}, n: {name: o}}", want: `"private","shutdown`},
+		{text: "a: {image: x, networks: [m], ports: ['80:80']}\nnetworks: {m: {internal: true}}", want: `"internal","shutdown`},
+		{text: "a: {image: x, networks: [m, default], ports: ['80:80']}\nnetworks: {m: {internal: true}}", want: `"private","publish"`},
+		{text: "a: {image: x, networks: [m], x-supnode: {accept: [networks]}}\n  b: {image: x}\nnetworks: {m: {internal: true}}", want: `{"id":"a","image":"x","init":false,"network":"private","shutdown`},
+		{text: "a: {image: x, networks: [m], ports: ['80:80']}\nnetworks: {m: {external: true}}", want: "external network m are cut off"},
+		{text: "a: {image: x, dns: [127.0.0.11, 192.0.2.53]}", want: `"dns":["192.0.2.53"]`},
+		{text: "a: {image: x, cap_add: [SYS_NICE]}", want: "runs without SYS_NICE"},
+		{text: "a: {image: x, user: $B}", files: []string{".env", "UNUSED=$UNSET\nB=b"}, want: `"user":"b"`},
+		{text: "a: {image: x, volumes: ['./d:/d:ro'], x-supnode: {accept: [missing-mounts]}}", want: `"${FILES_DIR}/d/empty:/d:ro"`},
+		{text: "a: {image: x, volumes: [~/.netrc:/n]}", files: []string{"home/.netrc", "login"}, want: `"files":{"n":{"secret":`},
 		{text: "a: {image: data, scale: 2}", want: `"private","shutdown_timeout":"10s","count":2`},
 		{text: "a: {image: x, volumes: ['./d:/d:ro']}\n  b: {image: x, volumes: [./d:/d]}", want: `"volumes":["d:/d:ro"]`},
 		{text: "a: {image: x, volumes: [./d:/d]}", files: []string{"d/row", "1"}, want: "./d has files, but would become the new, empty volume d"},

@@ -16,7 +16,7 @@ func (s *service) hideCredentials(at entry, key string) bool {
 	} else if key != "command" && key != "entrypoint" {
 		return false
 	}
-	scalars := s.scalars(path...)
+	scalars := s.Scalars(path...)
 	results, isList := value.([]any)
 	if !isList {
 		results = []any{value}
@@ -27,14 +27,14 @@ func (s *service) hideCredentials(at entry, key string) bool {
 	marked := make([]string, len(scalars))
 	for i, e := range scalars {
 		marked[i], _ = results[i].(string)
-		if u := s.uses[e.Value.Value]; u != nil {
+		if u := s.Uses[e.Value.Value]; u != nil {
 			marked[i] = u.Marked[marked[i]]
 		}
 	}
 	words, err := s.credentials.Words(marked, !isList && key != "healthcheck", s.accepts)
 	for name := range s.credentials {
 		if _, known := s.firstUses[name]; !known {
-			s.firstUses[name] = s.at(path...)
+			s.firstUses[name] = s.At(path...)
 		}
 	}
 	inDocker, _ := argsecrets.Set{}.Words(marked, !isList && key != "healthcheck", func(string) bool { return true })

@@ -71,7 +71,7 @@ func (s *service) convertConstraints(constraints []string) {
 		switch m := constraint.FindStringSubmatch(text); {
 		case m == nil:
 			s.blame(cause.Constraint, text)
-			s.refuse(s.item(text, s.path("deploy", "placement", "constraints")...),
+			s.refuse(s.Item(text, s.path("deploy", "placement", "constraints")...),
 				"the constraint %.100q is not supported; use node.hostname == NODE or node.labels.TAG == VALUE", text)
 		case m[1] == "hostname":
 			s.child.put("selector", object{{"node", m[3]}})

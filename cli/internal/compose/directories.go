@@ -91,7 +91,7 @@ func (s *service) mountRelative(at entry, v types.ServiceVolumeConfig) {
 		}
 		before := len(s.refusals)
 		s.upload(at, source, v.Target, "")
-		if err != nil || len(s.refusals) > before {
+		if err != nil && !s.accepts(cause.MissingWord) || len(s.refusals) > before {
 			s.blame(cause.Mount, v.Target)
 		}
 	case s.isSource(source):

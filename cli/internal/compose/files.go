@@ -13,6 +13,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/supnode/supnode/cli/internal/compose/cause"
 	"github.com/supnode/supnode/cli/internal/compose/localdir"
 	"github.com/supnode/supnode/cli/internal/compose/vars"
 	"github.com/supnode/supnode/internal/bundle"
@@ -45,10 +46,15 @@ func (s *service) convertEnvironment() {
 			own[name] = *value
 		}
 	}
+	if !s.accepts("PWD") { // which makes it "." everywhere
+		s.Uses.SetPWD(own, s.Find(s.path("environment")...), s.pwd)
+	}
 	for _, file := range s.config.EnvFiles {
+		at := s.Item(path.Base(file.Path), s.path("env_file")...)
 		values, err := vars.Read(s.local(file.Path), file.Format, s.Project.config.Environment, own, env)
-		if err != nil && (bool(file.Required) || !errors.Is(err, fs.ErrNotExist)) {
-			at := s.item(path.Base(file.Path), s.path("env_file")...)
+		if refs, ok := errors.AsType[vars.UnsetError](err); ok {
+			s.checkReferences(at, refs)
+		} else if err != nil && (bool(file.Required) || !errors.Is(err, fs.ErrNotExist)) {
 			s.refuseOnce(at, "%s", cmp.Or(vars.SampleAdvice(s.local(file.Path)), "env_file: "+err.Error()))
 		}
 		maps.Copy(env, values)
@@ -96,7 +102,7 @@ func (s *service) convertFiles() {
 
 func (s *service) mountDeclared(section string, ref types.FileReferenceConfig, target string, f types.FileObjectConfig) {
 	s.declared(section, ref.Source)
-	at, mode, value := s.at(section, ref.Source), "0444", []byte(f.Content)
+	at, mode, value := s.At(section, ref.Source), "0444", []byte(f.Content)
 	if ref.Mode != nil {
 		mode = fmt.Sprintf("%04o", *ref.Mode&0o777)
 	}
@@ -192,7 +198,7 @@ func (s *service) upload(at entry, source, target, mode string) {
 	local := s.local(source)
 	info, err := os.Stat(local)
 	if errors.Is(err, fs.ErrNotExist) {
-		s.refuse(at, "%s", cmp.Or(vars.SampleAdvice(local), local+" does not exist; create it, or use a named volume for data"))
+		s.mountMissing(at, local, target, mode == "" && !localdir.LooksLikeFile(local))
 		return
 	} else if err != nil {
 		s.refuse(at, "%s", err)
@@ -211,7 +217,7 @@ func (s *service) upload(at entry, source, target, mode string) {
 	packed, err := bundle.OpenAs(local, slug(target))
 	switch {
 	case errors.Is(err, bundle.ErrEmpty):
-		err = s.mountEmpty(local, target)
+		err = s.mountEmpty(bundle.OpenMount, local, target)
 	case info.IsDir() && s.mountEachFile(at, source, target, err != nil):
 		return
 	case err != nil:
@@ -270,9 +276,9 @@ func (s *service) mountPacked(packed *bundle.Source, from, target string) bool {
 }
 
 // mountEmpty mounts a directory without files. A bundle cannot be empty, so it holds that directory.
-func (s *service) mountEmpty(local, target string) error {
+func (s *service) mountEmpty(open func(string, bundle.Mount) (*bundle.Source, error), local, target string) error {
 	const inner = "empty"
-	packed, err := bundle.OpenMount(local, bundle.Mount{Points: map[string]bool{inner: true}})
+	packed, err := open(local, bundle.Mount{Points: map[string]bool{inner: true}})
 	if err != nil {
 		return err
 	}
@@ -280,6 +286,20 @@ func (s *service) mountEmpty(local, target string) error {
 	s.files.put(name, object{{"from", s.addSource(packed)}})
 	s.mount(path.Join(sup.FilesDir, name, inner), target, true)
 	return nil
+}
+
+// mountMissing refuses a mount unless the user accepts it, because a checkout that lacks a directory would empty it.
+func (s *service) mountMissing(at entry, local, target string, isDir bool) {
+	switch advice := vars.SampleAdvice(local); {
+	case advice != "" || !isDir:
+		s.refuse(at, "%s", cmp.Or(advice, local+" does not exist; create it, or use a named volume for data"))
+	case !s.accepts(cause.MissingWord):
+		s.refuse(at, "%s does not exist; create it, use a named volume for data, or add %s to x-supnode.accept to mount it empty",
+			local, cause.MissingWord)
+	default:
+		s.advise(at, "%s does not exist, so %s is empty", local, target)
+		_ = s.mountEmpty(bundle.OpenPoints, local, target) // it reads nothing
+	}
 }
 
 // addSource returns the digest of a bundle that no path describes, and has it uploaded.

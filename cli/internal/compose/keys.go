@@ -27,13 +27,16 @@ func (s *service) checkKeys(value any, pattern string, path []string) {
 		switch {
 		case !known && strings.HasPrefix(key, "x-"), r.Kind != keys.Converted && classify.IsDefault(fields[key]):
 		case !known:
-			s.refuse(s.at(path...), "%s is not supported", name)
+			s.refuse(s.At(path...), "%s is not supported", name)
 		case name == "extra_hosts" && classify.OnlyNamesGateway(s.config):
 		case name == "volumes.bind.propagation" && fields[key] == "rprivate": // the default
+		case path[0] == s.section && slices.Contains([]string{"labels", "label_file", "deploy.labels"}, name) && s.readsLabels():
+		case name == "cap_add" && classify.OnlyAddsNice(s.config) && !s.accepts(name):
+			s.advise(s.At(path...), "cap_add is ignored: %s runs without SYS_NICE, so it cannot raise its priority", s.Name)
 		case r.Kind == keys.Refused:
-			s.unsupported(s.at(path...), name, r.Reason)
-		case r.Kind == keys.Cosmetic && len(s.find(path...)) > 0: // otherwise compose-go has added it
-			s.warn(s.at(path...), "%s is ignored: %s", name, r.Reason)
+			s.unsupported(s.At(path...), name, r.Reason)
+		case r.Kind == keys.Cosmetic && len(s.Find(path...)) > 0: // otherwise compose-go has added it
+			s.warn(s.At(path...), "%s is ignored: %s", name, r.Reason)
 		case r.Kind == keys.Converted && keys.HasRules(below):
 			s.checkKeys(fields[key], below, path)
 		}

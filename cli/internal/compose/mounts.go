@@ -13,6 +13,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/compose/cause"
 	"github.com/supnode/supnode/cli/internal/compose/classify"
 	"github.com/supnode/supnode/cli/internal/compose/keys"
+	"github.com/supnode/supnode/cli/internal/compose/localdir"
 	"github.com/supnode/supnode/internal/manifest/yamlfile"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -24,9 +25,11 @@ type ExpectedVolume struct {
 }
 
 func (s *service) convertMounts() {
-	for _, e := range s.scalars(s.path("volumes")...) { // compose-go has expanded those of included files
-		if strings.HasPrefix(s.text(e), "~") {
-			s.refuse(e, "~ is a directory of this machine, not of the nodes; use a named volume, or a relative or absolute path")
+	for _, e := range s.Scalars(s.path("volumes")...) {
+		source, _, _ := strings.Cut(s.Text(e), ":")
+		isExpanded := !slices.ContainsFunc(s.config.Volumes, func(v types.ServiceVolumeConfig) bool { return v.Source == source })
+		if strings.HasPrefix(source, "~") && isExpanded { // as compose-go does in included files
+			s.refuse(e, homeRefusal)
 		}
 	}
 	s.tmpfs = slices.Clone(s.config.Tmpfs)
@@ -34,7 +37,7 @@ func (s *service) convertMounts() {
 	hasOwnFiles := s.extra["files"] != nil || s.extra["bundle"] != nil // they need their variables
 	s.mountsOnly = !hasOwnFiles && !s.known.Legacy && !s.known.Version11
 	for _, v := range s.config.Volumes {
-		at := s.item(v.Target, s.path("volumes")...)
+		at := s.Item(v.Target, s.path("volumes")...)
 		switch {
 		case v.Type == types.VolumeTypeTmpfs:
 			s.mountTmpfs(v)
@@ -52,7 +55,7 @@ func (s *service) convertMounts() {
 		case v.Type != types.VolumeTypeBind:
 			s.refuse(at, "a mount of type %.40q is not supported; use volume, bind or tmpfs", v.Type)
 		case strings.HasPrefix(v.Source, "~"):
-			s.blame(cause.Mount, v.Target)
+			s.mountFromHome(at, v)
 		case filepath.IsAbs(v.Source):
 			s.mountHostPath(at, v)
 		default:
@@ -84,6 +87,21 @@ func (s *service) convertMounts() {
 	s.child.set("tmpfs", s.tmpfs)
 }
 
+const homeRefusal = "~ is a directory of this machine, not of the nodes, so only small files in it are uploaded; " +
+	"use a named volume, or a relative or absolute path"
+
+// mountFromHome uploads a file of the user's home directory as a secret, because most of those hold credentials.
+func (s *service) mountFromHome(at entry, v types.ServiceVolumeConfig) {
+	value, mode, err := localdir.ReadFromHome(s.Project.config.Environment["HOME"], v.Source)
+	if err != nil {
+		s.blame(cause.Mount, v.Target)
+		s.refuse(at, homeRefusal)
+		return
+	}
+	s.advise(at, "%s is uploaded from this machine as a secret, and mounted read-only", v.Source)
+	s.mountFile(v.Target, s.secretFile(at, v.Source, fmt.Sprintf("%04o", mode), value))
+}
+
 // keepsAnonymous reports whether anonymous volumes get names. Replicas cannot have named volumes, and a
 // migration that uses the image of its database should not be tied to a node.
 func (s *service) keepsAnonymous() bool {
@@ -109,7 +127,7 @@ func (s *service) mountVolume(at entry, name, origin, target string, readOnly bo
 
 func (s *service) mountNamed(at entry, v types.ServiceVolumeConfig) {
 	s.declared("volumes", v.Source)
-	if len(s.find("volumes", v.Source)) == 0 {
+	if len(s.Find("volumes", v.Source)) == 0 {
 		s.warn(at, "volume %s is not declared under volumes, which docker compose requires", v.Source)
 	}
 	declared := s.Project.config.Volumes[v.Source]
@@ -117,11 +135,11 @@ func (s *service) mountNamed(at entry, v types.ServiceVolumeConfig) {
 	name := strings.TrimPrefix(inDocker, s.Result.Name+"_")
 	if declared.Driver != "" && declared.Driver != "local" {
 		s.blame(cause.VolumeDriver, v.Source)
-		s.refuse(s.at("volumes", v.Source, "driver"), "the volume driver %.40q is not supported: %s",
+		s.refuse(s.At("volumes", v.Source, "driver"), "the volume driver %.40q is not supported: %s",
 			declared.Driver, keys.Rules["volumes.*.driver_opts"].Reason)
 	}
 	if declared.External {
-		s.expect(s.at("volumes", v.Source, "external"), name,
+		s.expect(s.At("volumes", v.Source, "external"), name,
 			"the external volume %s does not exist; create it with `supnode volumes import %s/%[1]s NODE ARCHIVE`",
 			name, s.Result.Name)
 	}

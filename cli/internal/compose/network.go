@@ -7,61 +7,54 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/compose-spec/compose-go/v2/types"
+
 	"github.com/supnode/supnode/cli/internal/compose/cause"
 	"github.com/supnode/supnode/cli/internal/compose/classify"
 	"github.com/supnode/supnode/cli/internal/compose/keys"
-	"github.com/supnode/supnode/cli/internal/compose/proxylabels"
+	"github.com/supnode/supnode/cli/internal/compose/networks"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// checkNetworks refuses networks whose isolation would be lost, unless the project accepts that.
+// checkNetworks checks the declarations of the networks, and finds out whether they must be enforced.
 func (c *converter) checkNetworks() {
-	const remedy = keys.OneNetwork + ", with access to the internet; to accept that, add networks to x-supnode.accept"
-	waived := slices.ContainsFunc(c.services, func(s *service) bool { return s.accepts("networks") })
-	separated := false
-	for i, s := range c.services {
+	c.mergesNetworks = slices.ContainsFunc(c.services, func(s *service) bool { return s.accepts("networks") })
+	c.isSeparated = !c.mergesNetworks && networks.Separate(c.Project.config, c.configs())
+	for _, s := range c.services {
 		for _, name := range sortedKeys(s.config.Networks) {
 			s.declared("networks", name)
-			switch n := c.Project.config.Networks[name]; {
-			case n.Driver != "" && n.Driver != "bridge" && n.Driver != "overlay":
+			if driver := c.Project.config.Networks[name].Driver; driver != "" && driver != "bridge" && driver != "overlay" {
 				s.blame(cause.NetworkDriver, name)
-				c.refuse(c.at("networks", name, "driver"), "the network driver %.40q is not supported: %s", n.Driver, keys.OneNetwork)
-			case waived:
-			case n.Internal:
-				s.blame(cause.InternalNetwork, name)
-				c.refuse(c.at("networks", name, "internal"), "network %s is internal, but %s", name, remedy)
-			case bool(n.External):
-				s.blame(cause.ExternalNetwork, name)
-				c.refuse(c.at("networks", name, "external"), "network %s is external, but %s", name, remedy)
-			}
-		}
-		for _, other := range c.services[:i] {
-			shared := slices.ContainsFunc(sortedKeys(s.config.Networks), func(name string) bool {
-				_, has := other.config.Networks[name]
-				return has
-			})
-			if !shared && !waived && !separated && s.config.NetworkMode+other.config.NetworkMode == "" {
-				separated = true
-				s.blame(cause.Separated, other.Name)
-				c.refuse(s.place("networks"), "networks separate %s from %s, but %s", s.Name, other.Name, remedy)
+				c.refuse(c.At("networks", name, "driver"), "the network driver %.40q is not supported: %s", driver, keys.NoAddress)
 			}
 		}
 	}
 }
 
-func (s *service) convertNetwork() {
-	if route := s.extra["route"]; route != nil && !s.inactive && !s.accepts(proxylabels.AcceptWord) {
-		// It has no cause, because the proposed override must not open the service.
-		if why := proxylabels.Refusal(s.Project.config, s.config, route); why != "" {
-			s.refuse(s.place(extension, "route"), "%s", why)
-		}
+func (c *converter) configs() (all []types.ServiceConfig) {
+	for _, s := range c.services {
+		all = append(all, s.config)
 	}
+	return all
+}
+
+func (s *service) convertNetwork() {
+	isInternal := !s.mergesNetworks && networks.IsInternal(s.Project.config, s.config)
 	switch mode := s.config.NetworkMode; mode {
 	case "", "bridge", "default":
-		s.child.put("network", "private")
-		s.child.set("aliases", s.aliases())
-		s.convertPorts()
-		s.completeRoute()
+		s.child.put("network", sup.NetworkPrivate)
+		if s.isSeparated {
+			s.child.set("networks", networks.Of(s.Project.config, s.config))
+		}
+		s.child.set("aliases", networks.Aliases(s.config, s.configs()))
+		if !isInternal {
+			s.convertPorts()
+			break
+		}
+		s.child.put("network", sup.NetworkInternal)
+		if len(s.config.Ports) > 0 {
+			s.advise(s.place("ports"), "the ports of %s are not published, as under Docker, because its networks are internal", s.Name)
+		}
 	case "host":
 		if !s.known.Version11 {
 			s.child.put("network", sup.NetworkHost)
@@ -76,32 +69,11 @@ func (s *service) convertNetwork() {
 		s.blame(cause.NetworkMode, mode)
 		s.refuse(s.place("network_mode"), "network_mode %.100q is not supported: a container has the project's network or the host's", mode)
 	}
-}
-
-// aliases returns the other names under which Docker's resolver would know the service.
-func (s *service) aliases() []string {
-	names := []string{s.config.ContainerName}
-	for _, n := range s.config.Networks {
-		if n != nil {
-			names = append(names, n.Aliases...)
-		}
+	if servers, ok := networks.NameServers(s.Project.config, s.config); !ok {
+		s.unsupported(s.place("dns"), "dns", "a name server needs a fixed IP address outside the project")
+	} else if !isInternal && !s.accepts("dns") {
+		s.child.set("dns", servers)
 	}
-	hostname := s.config.Hostname
-	for _, other := range s.services {
-		for _, link := range other.config.Links {
-			if target, alias, _ := strings.Cut(link, ":"); target == s.Name {
-				names = append(names, alias)
-			}
-		}
-		// Host names need not be unique, unlike aliases.
-		if other != s && slices.Contains([]string{other.Name, other.config.Hostname, other.config.ContainerName},
-			hostname) || hostname == "localhost" {
-			hostname = ""
-		}
-	}
-	names = slices.DeleteFunc(append(names, hostname), func(name string) bool { return name == "" || strings.EqualFold(name, s.Name) })
-	slices.Sort(names)
-	return slices.Compact(names)
 }
 
 func (s *service) convertPorts() {
@@ -111,14 +83,14 @@ func (s *service) convertPorts() {
 		anyAddress = "0.0.0.0"
 	}
 	for _, p := range s.config.Ports {
-		at := s.item(fmt.Sprint(p.Target), s.path("ports")...)
+		at := s.Item(fmt.Sprint(p.Target), s.path("ports")...)
 		first, _, isRange := strings.Cut(p.Published, "-")
 		switch {
 		case classify.IsHTTP3(p, s.config.Ports) && !s.accepts("udp"):
 			s.warn(at, "port 443/udp of %s is not published, so browsers use its TCP port instead of HTTP/3", s.Name)
 			continue
 		case p.Protocol != "" && p.Protocol != "tcp":
-			s.unsupported(s.item(p.Protocol, s.path("ports")...), p.Protocol, "ports can publish only TCP")
+			s.unsupported(s.Item(p.Protocol, s.path("ports")...), p.Protocol, "ports can publish only TCP")
 			continue
 		case first == "" || first == "0":
 			s.warn(at, "port %d of %s is not published: give it a fixed port on the host, or use supnode forward", p.Target, s.Name)
@@ -129,23 +101,5 @@ func (s *service) convertPorts() {
 		publish = append(publish, object{{"listen", net.JoinHostPort(cmp.Or(p.HostIP, anyAddress), first)}, {"port", p.Target}})
 	}
 	s.child.set("publish", publish)
-}
-
-// completeRoute gives the route of x-supnode the service's only port. Otherwise the node would assign PORT.
-func (s *service) completeRoute() {
-	route, _ := s.extra["route"].(map[string]any)
-	if host, ok := s.extra["route"].(string); ok {
-		route = map[string]any{"hosts": []string{host}}
-	}
-	if route == nil || route["port"] != nil || s.extra["container_port"] != nil {
-		return
-	}
-	port := classify.OnlyPort(s.config)
-	if port == 0 {
-		s.refuse(s.place(extension, "route"),
-			"the route needs the container's port; write route: {hosts: [HOST], port: PORT}, or list one port in expose")
-		return
-	}
-	route["port"] = port
-	s.extra["route"] = route
+	s.isServed = len(publish) > 0
 }

@@ -25,6 +25,7 @@ type service struct {
 	values   map[string]any // its part of the model
 	extra    map[string]any // the fields of x-supnode
 	inactive bool           // its profile is not active
+	isServed bool           // it has a route or a published port
 
 	secretCheck bool // its health check contains a credential, and is therefore omitted
 	credentials argsecrets.Set
@@ -62,7 +63,7 @@ func (c *converter) collectServices() {
 	for _, name := range sortedKeys(c.Project.config.Jobs) {
 		job := c.Project.config.Jobs[name]
 		if job.Triggers == nil || len(job.Triggers.Schedule) == 0 {
-			c.warn(c.at("jobs", name), "job %s is ignored: it has no schedule", name)
+			c.warn(c.At("jobs", name), "job %s is ignored: it has no schedule", name)
 			continue
 		}
 		add("jobs", types.ServiceConfig{
@@ -100,11 +101,11 @@ func (s *service) schedule(triggers []types.ScheduleConfig) {
 }
 
 func (s *service) path(keys ...string) []string { return append([]string{s.section, s.Name}, keys...) }
-func (s *service) place(keys ...string) entry   { return s.at(s.path(keys...)...) }
+func (s *service) place(keys ...string) entry   { return s.At(s.path(keys...)...) }
 func (s *service) isScheduled() bool            { return s.section == "jobs" || s.extra["schedule"] != nil }
 
 func (s *service) accepts(word string) bool {
-	return accepted(s.model[extension], word) || accepted(s.values[extension], word)
+	return s.projectAccepts(word) || accepted(s.values[extension], word)
 }
 
 // blame records the cause of a refusal that an override file can remove.
@@ -127,6 +128,7 @@ func (s *service) convert() object {
 	s.convertSecurity()
 	s.convertEnvironment()
 	s.convertNetwork()
+	s.convertRoute()
 	s.convertMounts()
 	s.convertStop()
 	s.convertDeploy()
@@ -215,7 +217,7 @@ func (s *service) convertSecurity() {
 			s.child.set("no_new_privileges", !s.accepts("security_opt"))
 		case "no-new-privileges:false", "label:disable": // the defaults
 		default:
-			s.unsupported(s.item(option, s.path("security_opt")...), "security_opt", "the only option is no-new-privileges")
+			s.unsupported(s.Item(option, s.path("security_opt")...), "security_opt", "the only option is no-new-privileges")
 		}
 	}
 }

@@ -81,7 +81,7 @@ func (s *sourceDir) mountPoints() map[string]bool {
 func (s *sourceDir) omissions() map[string]bool {
 	source, points := s.source, s.layout.Points
 	local, omit := s.local(source), map[string]bool{}
-	for _, doc := range s.docs {
+	for _, doc := range s.Docs {
 		if name, inside := localdir.Within(localdir.Absolute(local), localdir.Absolute(doc.File)); inside {
 			omit[name] = true
 		}
@@ -116,7 +116,7 @@ func (s *sourceDir) omissions() map[string]bool {
 
 // secretsIn returns the files in a directory from which the project takes variables or secrets.
 func (s *sourceDir) secretsIn(dir string) (names []string) {
-	files := slices.Clone(s.envFiles)
+	files := slices.Clone(s.dotEnv.Files)
 	for _, other := range s.Project.config.AllServices() {
 		for _, f := range other.EnvFiles {
 			files = append(files, s.local(f.Path))

@@ -9,6 +9,8 @@ import (
 	"github.com/supnode/supnode/cli/internal/compose/argsecrets"
 	"github.com/supnode/supnode/cli/internal/compose/cause"
 	"github.com/supnode/supnode/cli/internal/compose/keys"
+	"github.com/supnode/supnode/cli/internal/compose/localdir"
+	"github.com/supnode/supnode/cli/internal/compose/vars"
 	"github.com/supnode/supnode/internal/secret"
 )
 
@@ -16,18 +18,21 @@ import (
 // from a machine that lacks the .env file.
 func (c *converter) checkUnset(scalars []entry) {
 	for _, e := range scalars {
-		u := c.uses[e.Value.Value]
+		u := c.Uses[e.Value.Value]
 		if u == nil {
 			continue
 		}
+		for _, name := range sortedKeys(u.Variables) {
+			c.checkReferences(e, c.dotEnv.Unset[name])
+		}
 		for _, name := range sortedKeys(u.Unset) {
 			switch {
-			case !u.Required && accepted(c.model[extension], cause.UnsetWord(name)):
+			case !u.Required && c.projectAccepts(cause.UnsetWord(name)):
 				c.advise(e, "the variable %s is not set, and is therefore empty", name)
 				continue
-			case c.envAdvice != "":
-				c.refuseOnce(c.at(), "%s", c.envAdvice)
-			case !u.Required && (len(c.envFiles) > 0 || !secret.Sensitive(name)): // otherwise .env is probably missing
+			case c.dotEnv.Advice != "":
+				c.refuseOnce(c.At(), "%s", c.dotEnv.Advice)
+			case !u.Required && (len(c.dotEnv.Files) > 0 || !secret.Sensitive(name)): // otherwise .env is probably missing
 				c.Causes = append(c.Causes, cause.Cause{Kind: cause.Unset, Subject: name})
 			}
 			if why := u.Unset[name]; why != "" {
@@ -40,17 +45,31 @@ func (c *converter) checkUnset(scalars []entry) {
 	}
 }
 
+// checkReferences refuses the unset variables in a file of variables.
+func (c *converter) checkReferences(at entry, refs vars.UnsetError) {
+	for _, ref := range refs {
+		if ref.Name != "" && c.projectAccepts(cause.UnsetWord(ref.Name)) {
+			c.advise(at, "the variable %s is not set, and is therefore empty", ref.Name)
+			continue
+		}
+		if ref.Name != "" {
+			c.Causes = append(c.Causes, cause.Cause{Kind: cause.Unset, Subject: ref.Name})
+		}
+		c.refuseOnce(at, "%s", ref)
+	}
+}
+
 // checkVariables checks the variables that a service uses.
 func (s *service) checkVariables() {
 	for _, key := range sortedKeys(s.values) {
-		scalars := s.scalars(s.path(key)...)
+		scalars := s.Scalars(s.path(key)...)
 		rule := keys.Rules["services.*."+key]
 		if key != extension && rule.Kind != keys.Converted {
 			continue
 		}
 		s.checkUnset(scalars)
 		for _, e := range scalars {
-			if u := s.uses[e.Value.Value]; u != nil {
+			if u := s.Uses[e.Value.Value]; u != nil {
 				for _, name := range sortedKeys(u.Variables) {
 					s.expose(e, key, name, u.Variables[name])
 				}
@@ -64,6 +83,8 @@ func (s *service) expose(at entry, key, name, value string) {
 	switch {
 	case s.accepts(name):
 	case name == "PWD" && key == "volumes" && s.startsAtPWD(at):
+	case name == "PWD" && key == "environment" && s.pwd != "":
+		s.advise(at, "$PWD is a directory of this machine, so an apply from another one restarts %s", s.Name)
 	case name == "PWD":
 		s.blame(cause.Unsupported, name)
 		s.refuse(at,
@@ -87,5 +108,5 @@ func (s *service) expose(at entry, key, name, value string) {
 
 // startsAtPWD reports whether the relative paths at a place begin at the shell's $PWD, for which "." then stands.
 func (p *Project) startsAtPWD(at entry) bool {
-	return p.runInDir && filepath.Dir(at.File) == p.dir && p.bases[at.File] == ""
+	return p.pwd == localdir.Absolute(p.dir) && filepath.Dir(at.File) == p.dir && p.Bases[at.File] == ""
 }

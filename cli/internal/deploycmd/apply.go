@@ -189,7 +189,7 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 	}
 	if err := c.refusals(ctx, files); dryRun {
 		for i := range files {
-			err = errors.Join(err, c.printUploads(ctx, &files[i]))
+			err = errors.Join(err, c.printUploads(ctx, &files[i]), files[i].confirmRoutes(ctx, c.Session, true))
 		}
 		if !c.JSON() {
 			c.printPreviews(files)
@@ -200,6 +200,11 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 		return errors.Join(c.reportResults(files), err)
 	} else if err != nil {
 		return err
+	}
+	for _, f := range files {
+		if err := f.confirmRoutes(ctx, c.Session, false); err != nil {
+			return err
+		}
 	}
 	for i, f := range files {
 		if err := upload.Bundles(ctx, c.Session, f.sources); err != nil {
@@ -348,9 +353,10 @@ func (c *command) readAll(ctx context.Context, names []string, config string) ([
 		}
 		return nil, err
 	}
-	if o := c.compose; o.Name+strings.Join(slices.Concat(o.EnvFiles, o.Profiles), "") != "" &&
+	o := c.compose
+	if usesFlags := o.Name+strings.Join(slices.Concat(o.EnvFiles, o.Profiles, o.Accept), "") != "" || len(o.Routes) > 0; usesFlags &&
 		!slices.ContainsFunc(inputs, func(in *input) bool { return in.isCompose }) {
-		return nil, session.Usagef("--project-name, --env-file and --profile apply only to Compose files")
+		return nil, session.Usagef("--project-name, --env-file, --profile, --route and --accept apply only to Compose files")
 	}
 	if config == "" {
 		return files, distinctSupervisors(files)

@@ -12,12 +12,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/supnode/supnode/cli/internal/compose"
+	"github.com/supnode/supnode/cli/internal/compose/exposure"
 	"github.com/supnode/supnode/cli/internal/compose/grouping"
 	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/internal/manifest/yamlfile"
+	"github.com/supnode/supnode/supervisor"
 )
 
 // project is the Compose project behind a manifest, with what an apply has learned about it so far.
@@ -38,6 +40,8 @@ func (c *command) addComposeFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVarP(&c.compose.Name, "project-name", "p", "", "`name` of a Compose project (default: as in Compose)")
 	cmd.Flags().StringArrayVar(&c.compose.EnvFiles, "env-file", nil, "read a Compose project's variables from this `file` instead of .env")
 	cmd.Flags().StringArrayVar(&c.compose.Profiles, "profile", nil, "also run the Compose services of this `profile`")
+	cmd.Flags().Var(&c.compose.Routes, "route", "serve a Compose service over HTTPS, as `SERVICE=HOST:PORT`; repeatable")
+	cmd.Flags().StringSliceVar(&c.compose.Accept, "accept", nil, "add a `word` that a refusal names to a Compose project's x-supnode.accept")
 }
 
 func (c *command) convert() *cobra.Command {
@@ -169,6 +173,13 @@ func (p *project) omitInactive(why string) bool {
 	p.known.OmitInactive = true
 	p.omissions = append(p.omissions, "run --from cannot use the services of inactive profiles: "+why)
 	return true
+}
+
+func (f *applied) confirmRoutes(ctx context.Context, s *session.Session, dryRun bool) error {
+	if f.project == nil {
+		return nil
+	}
+	return exposure.Confirm(ctx, s, supervisor.Name(f.Supervisor), f.project.Unconfirmed, dryRun)
 }
 
 // projectWarnings returns the warnings of the conversion, if there was one.

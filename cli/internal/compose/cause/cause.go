@@ -8,13 +8,10 @@ type Kind uint8
 
 // The values of Kind, with the meaning of Cause.Subject.
 const (
-	Unsupported     Kind = iota // a word for x-supnode.accept
-	Exposed                     // a variable that may be secret
-	Unset                       // a variable that Docker would make empty
-	Separated                   // the service that networks keep away
-	InternalNetwork             // a network
-	ExternalNetwork             // a network
-	NetworkDriver               // a network
+	Unsupported   Kind = iota // a word for x-supnode.accept
+	Exposed                   // a variable that may be secret
+	Unset                     // a variable that Docker would make empty
+	NetworkDriver             // a network
 	NetworkMode
 	VolumeDriver // a volume
 	Mount        // the target of a bind mount that cannot be converted
@@ -42,3 +39,9 @@ type Service struct {
 
 // UnsetWord returns the word for x-supnode.accept that makes an unset variable empty.
 func UnsetWord(variable string) string { return "unset." + variable }
+
+// Further words for x-supnode.accept.
+const (
+	ExternalWord = "external-network" // nothing replaces the proxy on an external network
+	MissingWord  = "missing-mounts"   // a read-only directory that does not exist is mounted empty
+)

@@ -100,3 +100,16 @@ func OnlyPort(service types.ServiceConfig) int {
 
 // DeclaresVolumes reports whether an image has a VOLUME.
 func DeclaresVolumes(image sup.ResolvedImage) bool { return len(image.Config.Volumes) > 0 }
+
+// PortOrPlaceholder returns OnlyPort for a message.
+func PortOrPlaceholder(service types.ServiceConfig) string {
+	if port := OnlyPort(service); port != 0 {
+		return strconv.Itoa(port)
+	}
+	return "PORT"
+}
+
+// OnlyAddsNice reports whether cap_add asks only for the capability with which MySQL avoids a message in its log.
+func OnlyAddsNice(service types.ServiceConfig) bool {
+	return len(service.CapAdd) == 1 && strings.TrimPrefix(strings.ToUpper(service.CapAdd[0]), "CAP_") == "SYS_NICE"
+}

@@ -10,5 +10,5 @@ var OfField = map[string][]string{
 	"reserve": {"deploy", "mem_reservation"}, "update": {"deploy"}, "selector": {"deploy"}, "require": {"deploy"},
 	"per_node": {"deploy"}, "max_retries": {"restart", "deploy"}, "backoff": {"deploy"}, "init_timeout": {"healthcheck"},
 	"no_new_privileges": {"security_opt"}, "tmpfs": {"tmpfs", "volumes"}, "network": {"network_mode", "networks"},
-	"log": {"logging"},
+	"log": {"logging"}, "route": {"labels", "environment"},
 }

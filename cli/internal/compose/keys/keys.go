@@ -40,7 +40,7 @@ var Rules = func() map[string]Rule {
 	add(Converted, s, `image build command entrypoint environment env_file working_dir user umask init hostname tty stdin_open
 		stop_signal stop_grace_period shm_size tmpfs volumes secrets configs ports expose networks network_mode links
 		container_name depends_on healthcheck restart deploy scale profiles extends cpus mem_limit mem_reservation
-		pids_limit ulimits pull_policy platform triggers read_only security_opt`, "")
+		pids_limit ulimits pull_policy platform triggers read_only security_opt dns`, "")
 	add(Converted, s, `env_file.path env_file.format env_file.required extends.service extends.file
 		depends_on.* depends_on.*.condition depends_on.*.required ulimits.nofile ulimits.nofile.soft ulimits.nofile.hard`, "")
 	add(Converted, s+"healthcheck.", "test disable interval retries timeout start_period start_interval", "")
@@ -61,9 +61,9 @@ var Rules = func() map[string]Rule {
 	add(Refused, s,
 		"cpu_count cpu_percent cpu_quota cpu_period cpu_rt_period cpu_rt_runtime cpuset blkio_config oom_kill_disable storage_opt",
 		"the only limits are cpus, mem_limit and pids_limit")
-	add(Refused, s, "dns dns_opt dns_search domainname extra_hosts", "containers use the node's resolver and the names of their siblings")
+	add(Refused, s, "dns_opt dns_search domainname extra_hosts", "containers know the names of their siblings, and those of their name servers")
 	add(Refused, s, "external_links", "projects are isolated from each other; publish a port instead")
-	add(Refused, s, "mac_address", noAddress)
+	add(Refused, s, "mac_address", NoAddress)
 	add(Refused, s, "volumes_from", "mount the same named volumes in both services instead")
 	add(Refused, s, "pre_start post_start pre_stop", "there are no hooks; use a service that completes, or the entrypoint")
 	add(Refused, s, "provider models", "only containers can be run")
@@ -71,11 +71,11 @@ var Rules = func() map[string]Rule {
 	add(Converted, s+"ports.", "target published host_ip protocol mode", "")
 	add(Cosmetic, s+"ports.", "name app_protocol", "it is only a description")
 	add(Converted, s+"networks.", "* *.aliases", "")
-	add(Cosmetic, s+"networks.*.", "priority gw_priority", OneNetwork)
-	add(Refused, s+"networks.*.", "ipv4_address ipv6_address link_local_ips mac_address interface_name driver_opts", noAddress)
+	add(Cosmetic, s+"networks.*.", "priority gw_priority", "a container has one interface, whatever its networks")
+	add(Refused, s+"networks.*.", "ipv4_address ipv6_address link_local_ips mac_address interface_name driver_opts", NoAddress)
 	add(Cosmetic, s+"networks.*.", "use_service_name_alias", "a service is always reached by its name")
 	add(Converted, "networks.*.", "name driver external external.name internal", "")
-	add(Cosmetic, "networks.*.", "driver_opts ipam enable_ipv4 enable_ipv6 attachable labels", OneNetwork)
+	add(Cosmetic, "networks.*.", "driver_opts ipam enable_ipv4 enable_ipv6 attachable labels", "a network only decides which services reach each other")
 
 	add(Converted, s+"volumes.", "type source target read_only bind bind.create_host_path volume tmpfs tmpfs.size tmpfs.mode", "")
 	add(Cosmetic, s+"volumes.", "consistency bind.selinux volume.labels", "it has no effect on the nodes")
@@ -117,9 +117,8 @@ var Rules = func() map[string]Rule {
 
 // Reasons that several rules and refusals share.
 const (
-	NoSocket   = "containers cannot control Docker or Podman; for HTTP routing, use x-supnode.route"
-	noAddress  = "a service moves between nodes, so it has a name but no fixed address"
-	OneNetwork = "a project has one private network"
+	NoSocket  = "containers cannot control Docker or Podman; for HTTP routing, use x-supnode.route"
+	NoAddress = "a service moves between nodes, so it has a name but no fixed address"
 )
 
 // RuleOf returns the pattern of a key below the pattern parent, and its rule if there is one.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"strings"
 
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -19,4 +21,18 @@ func ReadSecret(file string) ([]byte, error) {
 		return nil, fmt.Errorf("%s is not a file of at most %d bytes", file, sup.MaxSecret)
 	}
 	return os.ReadFile(file)
+}
+
+// ReadFromHome is ReadSecret for a path that begins with ~/. It also returns the file's permissions.
+func ReadFromHome(home, path string) ([]byte, fs.FileMode, error) {
+	name, isOwn := strings.CutPrefix(path, "~/")
+	if !isOwn || home == "" {
+		return nil, 0, fs.ErrNotExist
+	}
+	info, err := os.Stat(filepath.Join(home, name))
+	if err != nil {
+		return nil, 0, err
+	}
+	value, err := ReadSecret(filepath.Join(home, name))
+	return value, info.Mode().Perm(), err
 }

@@ -31,6 +31,8 @@ var costs = []struct{ words, text string }{
 	{"nocopy", "A new volume of %s begins with the image's files at its path, instead of empty."},
 	{"subpath", "Isolation is weaker: %s gets the whole volume, so its data appears in a subdirectory and it may start as if it had none."},
 	{"propagation recursive", "%s may not see the file systems that are mounted below its host path."},
+	{"proxy-labels", "%s is served without the labels that its refusals name, and without any such label that you add later."},
+	{cause.ExternalWord, "No proxy reaches %s, and it cannot reach other projects. To serve it, pass --route SERVICE=HOST:PORT instead."},
 	{"PWD", "In %s, $PWD is \".\", which in a mount means the project's directory."},
 }
 

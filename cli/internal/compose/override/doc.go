@@ -11,9 +11,7 @@
 //   - A file or system path of the host, or a missing file without a sample: The mount is removed.
 //   - A missing directory, or one inside a directory that becomes a volume: It becomes a named volume.
 //   - Replicas with a volume or a writable host path: The service runs as one copy.
-//   - An external network: A service that names its host for Traefik, caddy-docker-proxy or
-//     nginx-proxy gets a route. The route is only a comment if the labels may restrict access, if the
-//     port is unknown, or if the project publishes port 80 or 443.
+//   - Labels for a proxy: They are accepted only if none of them may restrict access.
 //   - network_mode, drivers and placement constraints: Unsupported values are replaced by the
 //     defaults.
 //   - An unset variable: It is accepted as empty. The exceptions are a required variable, a project

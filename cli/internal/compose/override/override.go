@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,14 +27,13 @@ type proposal struct {
 	refused   RefusedPaths
 	root      node
 	volumes   map[string]string // the new volumes, by the paths that they replace
-	routes    map[string]string // the services of the new routes, by host and path
 	remounted []cause.Service   // those that have got a new volume
 }
 
 // Propose returns an override file that begins with instructions, or "" if it would change nothing.
 func Propose(ctx context.Context, o compose.Options, known compose.Known, refused RefusedPaths) string {
 	known.OmitInactive = true
-	p := &proposal{known: known, refused: refused, volumes: map[string]string{}, routes: map[string]string{}}
+	p := &proposal{known: known, refused: refused, volumes: map[string]string{}}
 	given, name, text := slices.Clip(o.Files), unusedFile(filepath.Dir(o.Files[0].Name)), ""
 	for range maxRounds {
 		if text != "" {
@@ -94,6 +94,14 @@ func (p *proposal) introduce(o compose.Options, remaining yamlfile.Errors, expec
 	for _, profile := range o.Profiles {
 		command = append(command, "--profile", shell.Quote(profile))
 	}
+	for _, word := range o.Accept {
+		command = append(command, "--accept", shell.Quote(word))
+	}
+	for _, service := range slices.Sorted(maps.Keys(o.Routes)) {
+		for _, arg := range o.Routes[service].Args(service) {
+			command = append(command, shell.Quote(arg))
+		}
+	}
 	for _, f := range o.Files {
 		command = append(command, shell.Quote(f.Name))
 	}
@@ -128,8 +136,6 @@ func (p *proposal) remedy(c cause.Cause) {
 		if secret.Sensitive(c.Subject) {
 			n.say("It looks like a credential, and an empty one may let anyone in.")
 		}
-	case cause.Separated, cause.InternalNetwork, cause.ExternalNetwork:
-		p.mergeNetworks(c)
 	case cause.NetworkDriver:
 		p.root.at("networks", c.Subject, "driver").set("bridge").
 			say("The services have no addresses of their own on %s. Other machines reach only their ports and routes.", c.Subject)

@@ -62,18 +62,15 @@ func TestProposalRemovesTheRefusalsAndNamesTheirCosts(t *testing.T) {
 		{"volumes: [vv:/v]\nvolumes: {vv: {driver: nfs, driver_opts: {a: b}}}", "volumes import shop/vv NODE", `["vv:/v"]`},
 		{"cap_drop: [ALL]\n    dns: [192.0.2.1]\n    x-supnode: {accept: [dns], max_per_node: 1}", "Isolation is weaker", `"max_per_node":1`},
 		{"security_opt: [no-new-privileges, 'apparmor:a']", "Isolation may be weaker", `"no_new_privileges":true`},
-		{"networks: [m]\nnetworks: {m: {internal: true, driver: macvlan}}", "network m can reach the internet", `"private"`},
-		{"networks: [m]\n  b: {image: x}\nnetworks: {m: {}}", "every service can reach every other", `"private"`},
+		{"networks: [m]\nnetworks: {m: {internal: true, driver: macvlan}}", "no addresses of their own on m", `"internal"`},
 		{"network_mode: none", "Isolation is weaker", `"private"`},
 		{"user: a$UNSET", "UNSET is empty", `"user":"a"`},
 		{"user: $PASS", "PASS is stored unencrypted", `"user":"s3cret"`},
 		{"deploy: {placement: {constraints: [node.role == manager, node.labels.a == b]}}", "does not meet node.role", `"require":{"a":"b"}`},
 		{"restart: always\n  b: {image: x, depends_on: {a: {condition: service_completed_successfully}}}", "not restarted", `"exit":true`},
 		{"healthcheck: {disable: true}\n  b: {image: x, depends_on: {a: {condition: service_healthy}}}", "b may start before a", `"after":["a"]`},
-		{labels + proxied, "to everyone", `"route":{"hosts":["a.test"],"port":80}`},
-		{labels + " && PathPrefix(`/api`)\n    - traefik.http.services.a.loadBalancer.sticky.cookie=true" + proxied, "cut off", `"path":"/api","port":80,"sticky":true`},
-		{"environment: {VIRTUAL_HOST: 'a.test,b.test', VIRTUAL_PORT: 81}" + proxied, "to everyone", `["a.test","b.test"],"port":81`},
-		{"labels: {caddy: a.test, caddy.reverse_proxy: '{{upstreams 82}}'}" + proxied, "to everyone", `["a.test"],"port":82`},
+		{"init: true" + proxied, "pass --route SERVICE=HOST:PORT", `"private"`},
+		{labels + "\n    - traefik.http.services.a.loadbalancer.healthcheck.path=/" + proxied, "served without the labels", `["a.test"]`},
 	} {
 		proposed, manifest, err := apply(t, head+c.text)
 		if err != nil || !strings.Contains(proposed, c.says) || !strings.Contains(manifest, c.yields) || strings.Contains(proposed, "s3cret") {
@@ -119,19 +116,18 @@ func TestSharedHostPathIsNotSplit(t *testing.T) {
 	}
 }
 
-func TestRouteNeverExposesMoreThanTheLabels(t *testing.T) {
+func TestProposalNeverDropsTheProtectionOfLabels(t *testing.T) {
+	const harmless = "\n    - traefik.http.services.a.loadbalancer.healthcheck.path=/"
 	for _, text := range []string{
-		"expose: [80]",
-		labels + "\n    - traefik.http.routers.a.middlewares=login@file",
-		labels + "\n    - traefik.http.routers.a.entrypoints=vpn",
-		labels + "\n    - traefik.enable=false",
-		labels + " && ClientIP(`10.0.0.0/8`)",
-		"expose: [80]\n    labels: {caddy: a.test, caddy.basicauth.me: hash}",
-		"expose: [80]\n    environment: {VIRTUAL_HOST: a.test, NETWORK_ACCESS: internal}",
+		labels + harmless + "\n    - traefik.http.routers.a.middlewares=login@file",
+		labels + harmless + "\n    - traefik.http.routers.a.entrypoints=vpn",
+		labels + " && ClientIP(`10.0.0.0/8`)" + harmless,
+		"expose: [80]\n    labels: {caddy: a.test, caddy.basicauth.me: hash, caddy.rewrite: /a /b}",
+		"expose: [80]\n    environment: {VIRTUAL_HOST: a.test, NETWORK_ACCESS: internal, VIRTUAL_PROTO: https}",
 	} {
-		proposed, manifest, err := apply(t, head+text+proxied)
-		if err != nil || strings.Contains(manifest, "route") || !strings.Contains(proposed, "open to everyone") {
-			t.Errorf("%s\ngot %v\n%s", text, err, proposed)
+		proposed, manifest, err := apply(t, head+"privileged: true\n    "+text+proxied)
+		if err == nil || !strings.Contains(proposed, "cannot correct") {
+			t.Errorf("%s\ngot %v\n%s\n%s", text, err, proposed, manifest)
 		}
 	}
 }
@@ -147,13 +143,13 @@ func TestProposalListsWhatItCannotCorrect(t *testing.T) {
 }
 
 func FuzzUserTextStaysText(f *testing.F) {
-	for _, text := range []string{"a\nservices: {b: {image: y}}", "$A: #'\"", "\u2028a: [\u0085", "Host(`a.test], nodes: [n1`)", "Host(`a.test`)", "\ufffe"} {
+	for _, text := range []string{"a\nservices: {b: {image: y}}", "$A: #'\"", "\u2028a: [\u0085", "a], nodes: [n1", "\ufffe"} {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		text = strings.ReplaceAll(text, "$", "$$")
-		const project = "expose: [80]\n    labels: {traefik.http.routers.a.rule: %+q}\n    volumes: [{type: bind, source: %+q, target: %+[2]q}]"
-		proposed, manifest, err := apply(t, head+fmt.Sprintf(project, text, "/srv/"+text)+proxied)
+		const project = "volumes: [{type: bind, source: %+q, target: %+[1]q}]"
+		proposed, manifest, err := apply(t, head+fmt.Sprintf(project, "/srv/"+text)+proxied)
 		if err != nil || strings.Count(manifest, `{"id":`) != 1 || strings.Contains(manifest, `"nodes":`) {
 			t.Errorf("got %v\n%s\n%s", err, proposed, manifest)
 		}

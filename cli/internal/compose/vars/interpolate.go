@@ -9,6 +9,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/template"
 
 	"github.com/supnode/supnode/cli/internal/compose/argsecrets"
+	"github.com/supnode/supnode/cli/internal/compose/yamltree"
 )
 
 // Uses holds the interpolations of a project, by the text of the scalar.
@@ -17,10 +18,11 @@ type Uses map[string]*Use
 // Use records the interpolation of a scalar.
 type Use struct {
 	Result    string
-	Variables map[string]string // with their values
-	Unset     map[string]string // those that have no default either, with the file's explanation
-	Required  bool              // Docker, too, refuses an unset variable
-	Marked    map[string]string // the results of argsecrets.Mark, by the plain results
+	Variables map[string]string       // with their values
+	Unset     map[string]string       // those that have no default either, with the file's explanation
+	Required  bool                    // Docker, too, refuses an unset variable
+	Marked    map[string]string       // the results of argsecrets.Mark, by the plain results
+	inDir     func(pwd string) string // interpolates the scalar again with another PWD
 }
 
 // markUnset replaces the unset variables that have no default by marks. Those that survive the
@@ -59,5 +61,36 @@ func (uses Uses) Substitute(text string, lookup template.Mapping) (string, error
 	}
 	u.Result, uses[text] = unsetMark.ReplaceAllString(result, ""), u
 	u.Marked[u.Result] = argsecrets.Mark(text, lookup)
+	u.inDir = func(pwd string) string {
+		result, _ := template.Substitute(text, func(name string) (string, bool) { // it has just succeeded
+			if name == "PWD" {
+				return pwd, true
+			}
+			return lookup(name)
+		})
+		return result
+	}
 	return u.Result, err
+}
+
+// SetPWD gives PWD a value in the variables that use it. environment has the places that set those variables.
+func (uses Uses) SetPWD(variables map[string]string, environment []yamltree.Entry, pwd string) {
+	for _, place := range environment {
+		for _, e := range place.Scalars() {
+			u := uses[e.Value.Value]
+			if u == nil || u.Variables["PWD"] == "" {
+				continue
+			}
+			name, prefix := "", "" // an element of a list begins with its name
+			if e.Key != nil {
+				name = e.Key.Value
+			} else {
+				name, _, _ = strings.Cut(u.Result, "=")
+				prefix = name + "="
+			}
+			if value, isSet := variables[name]; isSet && prefix+value == u.Result { // or another file has overridden it
+				variables[name] = strings.TrimPrefix(u.inDir(pwd), prefix)
+			}
+		}
+	}
 }

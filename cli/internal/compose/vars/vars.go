@@ -5,9 +5,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
-	"maps"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/dotenv"
@@ -48,19 +46,8 @@ func Read(file, format string, scopes ...types.Mapping) (map[string]string, erro
 		return nil, fmt.Errorf("%s: %s is invalid; write NAME=VALUE, and put a value with special characters in single quotes",
 			file, cmp.Or(lineInError.FindString(err.Error()), "a quote or a reference to a variable"))
 	}
-	// An unset variable would silently cut a password such as pa$word, so each reference gets a mark as its default.
-	marked, _ := dotenv.UnmarshalWithLookup(Bare.ReplaceAllStringFunc(string(text), func(match string) string {
-		if match == "$$" {
-			return match
-		}
-		return "${" + strings.Trim(match, "${}") + "-\uE000}"
-	}), lookup)
-	for _, key := range slices.Sorted(maps.Keys(marked)) {
-		if strings.Count(marked[key], "\uE000") > strings.Count(marked[key], "-\uE000}") { // the latter are quoted
-			return nil,
-				fmt.Errorf(
-					"%s: the value of %s refers to a variable that is not set; set that, or put the value in single quotes", file, key)
-		}
+	if refs := findUnset(file, string(text), visible); refs != nil {
+		return values, refs
 	}
 	return values, nil
 }
