@@ -2,6 +2,7 @@ package supervisor
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -176,6 +177,7 @@ type Backup struct {
 // RestoreRequest selects the backups that replace volumes.
 type RestoreRequest struct {
 	Volume string   `json:"volume,omitempty" doc:"The volume, as SUP/NAME."`
+	From   string   `json:"from,omitempty" doc:"Another volume, as SUP/NAME, whose backup is used instead. The children that have the restored volume then stay stopped." since:"13"`
 	All    bool     `json:"all,omitempty" doc:"In place of volume: every volume in the repository that has no usable copy."`
 	At     string   `json:"at,omitempty" doc:"The ID of a backup, or an RFC 3339 time. The last, began or time of a backup selects it; another time selects the newest backup without later writes. Default: the newest backup."`
 	Node   NodeName `json:"node,omitempty" doc:"The node that gets the new copies. Default: the volume's node. With all, only for volumes whose node is unavailable."`
@@ -187,7 +189,7 @@ type RestoreRequest struct {
 type RestorePlan struct {
 	ID       string           `json:"id"`
 	Volumes  []RestoredVolume `json:"volumes"`
-	Children []string         `json:"children,omitempty" doc:"The children that are stopped and started again."`
+	Children []string         `json:"children,omitempty" doc:"The children that are stopped and, unless the request has from, started again."`
 	Warnings []string         `json:"warnings,omitempty"`
 	Missing  []string         `json:"missing,omitempty" doc:"With all, the volumes that need a backup to be restored, but have none that can be." since:"12"`
 }
@@ -196,4 +198,8 @@ type RestorePlan struct {
 type RestoredVolume struct {
 	Backup Backup   `json:"backup"`
 	Node   NodeName `json:"node"`
+	To     string   `json:"to,omitempty" doc:"The volume that is replaced, if it is not that of the backup." output:"none" since:"13"`
 }
+
+// Name returns the volume that is replaced, as SUP/NAME.
+func (v RestoredVolume) Name() string { return cmp.Or(v.To, v.Backup.Name) }

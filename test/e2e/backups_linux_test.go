@@ -96,6 +96,19 @@ func TestVolumesAreRestoredWithEachMethod(t *testing.T) {
 	h.Run(inChild("web", "rm -r img")+"; supnode volumes restore shop/uploads --yes --node n2", "restored shop/uploads")
 	h.Run(inChild("web", "cat img/a; echo on $SUPNODE_NODE"), "cat", "on n2")
 
+	// A copy goes to another app, which stays stopped, and leaves its source alone.
+	h.Write("staging.yaml", strings.Replace(filesManifest, "shop", "staging", 1)+"backups: {pgdata: off, wal: off, uploads: off}")
+	source := h.volume("pgdata").Copy
+	h.Run("supnode volumes restore staging/uploads --from shop/uploads --node n3 --yes; supnode apply --watch 0 staging.yaml")
+	h.Run("supnode exec staging/web -- cat img/a", "cat")
+	h.Run("supnode volumes restore staging/pgdata --from shop/pgdata --yes --at "+first.ID,
+		"restored staging/pgdata, staging/wal", "queued mail", "supnode restart staging/db")
+	h.Refuses("supnode exec staging/db -- true")
+	h.Run("supnode restart staging/db; supnode exec staging/db -- cat note; supnode rm --force staging", "first")
+	if got := h.volume("pgdata").Copy; got != source {
+		t.Errorf("the source has the copy %s, want %s", got, source)
+	}
+
 	// A command's archive is placed under its path. A command that fails leaves no backup.
 	h.Run("supnode stop shop/db")
 	h.deployFiles(`pgdata: off, wal: off, uploads: {path: img, command: [/bin/sh, -ec, "cd img; test ! -e silent || exit 0; tar -c a; cat input >&2"]}`)
@@ -107,6 +120,10 @@ func TestVolumesAreRestoredWithEachMethod(t *testing.T) {
 	h.Run(inChild("web", "rm img/silent; echo dog > img/a; touch img/input") + "; supnode backups run shop/uploads; supnode volumes restore shop/uploads --yes")
 	h.Run(inChild("web", "echo $(stat -c %a img) $(ls img) $(cat img/a)"), "750 a dog")
 	h.Refuses("supnode backups run shop/wal", "its backups are off")
+
+	h.Refuses(inChild("web", "rm img/input") + "; supnode backups run shop/uploads")
+	h.deployFiles("pgdata: off, wal: off, uploads: off")
+	h.Run("! supnode backups list | grep 'exit status'")
 
 	// A child that is pinned to another node does not hold up the restore.
 	h.Write("pinned.yaml", "{name: pinned, children: [{id: db, command: /bin/sleep, args: [1000], volumes: [data], selector: {node: n3}}]}")

@@ -35,8 +35,10 @@ func (c *command) restore() *cobra.Command {
 		Use: "restore (SUP/NAME | --all)", Short: "Replace a volume with its backup", Args: cobra.MaximumNArgs(1),
 		Long: "Show the backup and ask for confirmation. Then download it as a new copy, and restart the children that\n" +
 			"have the volume on that copy. The former copy stays on its disk. Ctrl-C cancels the restore until it\n" +
-			"replaces the volume. Requires the admin role.",
-		Example: "  supnode volumes restore shop/pgdata --node n2\n  supnode volumes restore shop/pgdata --at 2026-01-31T12:00:00Z",
+			"replaces the volume. With --from, the backup is that of another volume, and the children stay stopped.\n" +
+			"Requires the admin role, or a token with --data.",
+		Example: "  supnode volumes restore shop/pgdata --node n2\n  supnode volumes restore shop/pgdata --at 2026-01-31T12:00:00Z\n" +
+			"  supnode volumes restore staging/pgdata --from shop/pgdata",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if q.Volume = append(args, "")[0]; q.All == (q.Volume != "") {
 				return session.Usagef("name one volume as SUP/NAME, or pass --all")
@@ -48,6 +50,8 @@ func (c *command) restore() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&q.All, "all", false, "restore every volume in the repository that has no usable copy")
+	cmd.Flags().StringVar(&q.From, "from", "", "fill or create the volume from the backup of this `SUP/NAME`, which does not change")
+	cmd.MarkFlagsMutuallyExclusive("all", "from")
 	cmd.Flags().StringVar(&q.At, "at", "",
 		"the ID of a backup, or the newest one up to this `time`, such as 2026-01-31T12:00:00Z or 2h (ago)")
 	cmd.Flags().StringVar((*string)(&q.Node), "node", "", "the `node` that gets the new copy, if not the volume's own")
@@ -67,12 +71,14 @@ func (c *command) restoreVolumes(ctx context.Context, q supervisor.RestoreReques
 	var names []string
 	for _, v := range plan.Volumes {
 		b := v.Backup
-		names = append(names, b.Name)
-		say("%s: backup %s of %s (%s ago, %s) will be restored on %s.",
-			b.Name, b.ID, formatBackupTime(b), time.Since(b.Time).Round(time.Second), describe.Size(b.Size), v.Node)
+		names = append(names, v.Name())
+		say("%s: backup %s of %s (%s ago, %s) will be restored%s on %s.", b.Name, b.ID, formatBackupTime(b),
+			time.Since(b.Time).Round(time.Second), describe.Size(b.Size), describe.When(v.To != "", " as "+v.To), v.Node)
 	}
-	if len(plan.Children) > 0 {
+	if len(plan.Children) > 0 && q.From == "" {
 		say("%s will be stopped and started again.", strings.Join(plan.Children, ", "))
+	} else if len(plan.Children) > 0 {
+		say("%s will be stopped, and will not be started again.", strings.Join(plan.Children, ", "))
 	}
 	for _, warning := range plan.Warnings {
 		say("warning: %s", warning)
@@ -94,6 +100,11 @@ func (c *command) restoreVolumes(ctx context.Context, q supervisor.RestoreReques
 	for _, warning := range done.Warnings {
 		if !slices.Contains(plan.Warnings, warning) {
 			say("warning: %s", warning)
+		}
+	}
+	for _, child := range done.Children {
+		if q.From != "" {
+			say("%s is stopped; start it with `supnode restart %[1]s`.", child)
 		}
 	}
 	return errors.Join(c.PrintResult(done, "restored "+strings.Join(names, ", ")), notRestored(plan))

@@ -96,8 +96,7 @@ func TestReadmeDatabaseIsBackedUpUnderLoad(t *testing.T) {
 	const balanced = `psql -Atc "select 'balanced' where (select sum(abalance) from pgbench_accounts) = (select sum(delta) from pgbench_history)"`
 	if mib == 0 { // the guide's rehearsal needs the space twice more
 		s.Write("drill.yaml", local(s.guideBlock("backups", "name: drill")))
-		h.Run("RESTIC_PASSWORD=choose-a-long-password restic -r repository --no-cache dump --tag name=shop/pgdata latest /shop.pgdata.tar > pgdata.tar")
-		h.Run(local(s.guideBlock("backups", "supnode apply drill.yaml"))+"supnode exec drill/db -- "+balanced, "balanced")
+		h.Run(local(s.guideBlock("backups", "supnode volumes restore drill/pgdata"))+"supnode exec drill/db -- "+balanced, "balanced")
 		h.Run(s.guideBlock("backups", "supnode stop drill/db"))
 		h.Run(incarnations, before)
 	}

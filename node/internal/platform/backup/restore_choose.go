@@ -16,6 +16,10 @@ const quickBackup = 2 * time.Second
 // may then have writes. It is zero if at is empty.
 func (c catalog) choose(name, at string) (_ archive, limit time.Time, err error) {
 	all := c.of(name)
+	if names := c.volumesOf(sup.Name(name)); len(names) > 0 {
+		return archive{}, limit, &sup.Problem{Code: sup.CodeVolumeNotFound, Name: name, Detail: fmt.Sprintf(
+			"%s is an app; name one of its volumes that have backups: %.1000s", name, strings.Join(names, ", "))}
+	}
 	if len(all) == 0 || keyOf(name).Supervisor == "" {
 		return archive{}, limit, &sup.Problem{Code: sup.CodeVolumeNotFound, Name: name, Detail: fmt.Sprintf(
 			"the repository has no backup of volume %.300s; see `supnode backups history`", name)}
@@ -34,6 +38,17 @@ func (c catalog) choose(name, at string) (_ archive, limit time.Time, err error)
 	}
 	a, err := c.newest(name, limit)
 	return a, limit, err
+}
+
+// volumesOf returns the volumes of an app that have backups, sorted.
+func (c catalog) volumesOf(app sup.Name) (names []string) {
+	for _, a := range c.of("") {
+		if app != "" && keyOf(a.Name).Supervisor == app {
+			names = append(names, a.Name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // newest returns the newest backup of a volume that has no writes after limit, which may be zero for none.

@@ -40,7 +40,7 @@ func (p *planner) isUsable(k sup.Key) bool {
 }
 
 func (p *planner) includes(k sup.Key) bool {
-	return slices.ContainsFunc(p.Volumes, func(v sup.RestoredVolume) bool { return v.Backup.Name == k.String() })
+	return slices.ContainsFunc(p.Volumes, func(v sup.RestoredVolume) bool { return v.Name() == k.String() })
 }
 
 func (p *planner) warn(format string, args ...any) {
@@ -52,27 +52,34 @@ func (p *planner) warn(format string, args ...any) {
 func (p *planner) plan(s *fsm.State) error {
 	q := p.request
 	if p.incomplete != "" {
-		if !slices.ContainsFunc(p.catalog.of(q.Volume), func(a archive) bool { return a.ID == q.At }) {
+		if !slices.ContainsFunc(p.catalog.of(cmp.Or(q.From, q.Volume)), func(a archive) bool { return a.ID == q.At }) {
 			return fmt.Errorf("%s; try again, or choose one from `supnode backups history` with --at ID", p.incomplete)
 		}
 		p.warn("%s", p.incomplete)
 	}
-	if !q.All {
-		if err := p.addGroup(s, q.Volume); err != nil {
-			return err
-		}
-	} else if err := p.addAll(s); err != nil {
+	var err error
+	switch {
+	case q.All:
+		err = p.addAll(s)
+	case q.From != "":
+		err = p.addCopy(s)
+	default:
+		err = p.addGroup(s, q.Volume)
+	}
+	if err != nil {
 		return err
 	}
-	slices.SortFunc(p.Volumes, func(a, b sup.RestoredVolume) int { return cmp.Compare(a.Backup.Name, b.Backup.Name) })
+	slices.SortFunc(p.Volumes, func(a, b sup.RestoredVolume) int { return cmp.Compare(a.Name(), b.Name()) })
 	sum := sha256.New()
 	p.mismatches, p.holdings = map[sup.Key]string{}, map[sup.Key]holdings{}
 	for _, v := range p.Volumes {
-		k := keyOf(v.Backup.Name)
+		k := keyOf(v.Name())
 		p.holdings[k] = holdingsOf(s, p.volumes, k)
-		fmt.Fprintln(sum, v.Backup.Snapshot, v.Node, p.holdings[k]) // a restore changes these, so a plan is carried out only once
+		fmt.Fprintln(sum, v.Backup.Snapshot+v.To, v.Node, p.holdings[k]) // a restore changes these, so a plan is carried out only once
 		p.addDownload(s, v)
-		p.warnOfLaterJobs(s, v.Backup)
+		if v.To == "" {
+			p.warnOfLaterJobs(s, v.Backup)
+		}
 	}
 	p.ID = fmt.Sprintf("%.8x", sum.Sum(nil))
 	return p.planChildren(s)
@@ -122,10 +129,10 @@ func (p *planner) addAll(s *fsm.State) error {
 func (p *planner) planChildren(s *fsm.State) error {
 	p.stop, p.start, p.Children = nil, nil, nil
 	for _, v := range p.Volumes {
-		if err := p.addChildren(s, keyOf(v.Backup.Name).Supervisor); err != nil {
+		if err := p.addChildren(s, keyOf(v.Name()).Supervisor); err != nil {
 			return err
 		}
-		if err := p.checkLayout(s, v.Backup); err != nil {
+		if err := p.checkLayout(s, v); err != nil {
 			return err
 		}
 	}
@@ -241,7 +248,7 @@ func (p *planner) chooseNode(s *fsm.State, k sup.Key) (sup.NodeName, error) {
 func (p *planner) addChildren(s *fsm.State, manifest sup.Name) error {
 	for _, u := range s.VolumeUsers(manifest) {
 		c := s.Child(u.Key)
-		i := slices.IndexFunc(p.Volumes, func(v sup.RestoredVolume) bool { return slices.Contains(u.Volumes, keyOf(v.Backup.Name)) })
+		i := slices.IndexFunc(p.Volumes, func(v sup.RestoredVolume) bool { return slices.Contains(u.Volumes, keyOf(v.Name())) })
 		if c == nil || i < 0 || slices.Contains(p.stop, u.Key) {
 			continue
 		}

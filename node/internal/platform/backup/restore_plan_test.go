@@ -203,3 +203,36 @@ func TestRestoreOfAllNamesEachVolumeThatItSkips(t *testing.T) {
 		}
 	}
 }
+
+func TestCopyReplacesOnlyVolumesOfTheTarget(t *testing.T) {
+	for _, c := range []struct{ children, target, from, want string }{
+		{"db pgdata wal", "shop/pgdata", "live/pgdata", "shop/pgdata shop/wal"},
+		{"db pgdata", "shop/pgdata", "live/pgdata", "shop/pgdata"},
+		{"db wal", "shop/wal", "live/pgdata", "shop/wal"},
+		{"db pgdata wal", "new/data", "live/pgdata", "new/data"},
+		{"db pgdata wal old", "shop/old", "shop/pgdata", "shop/old"},
+	} {
+		w := newWorld(t, c.children)
+		w.bind(c.from, "n1", "a")
+		app := string(keyOf(c.from).Supervisor)
+		p := &planner{
+			request: sup.RestoreRequest{Volume: c.target, From: c.from},
+			catalog: newCatalog(saved(1, "a", app+"/pgdata", app+"/wal")),
+		}
+		err := p.plan(w.State)
+		var replaced []string
+		for _, d := range p.downloads {
+			replaced = append(replaced, d.Key.String())
+		}
+		if got := strings.Join(replaced, " "); err != nil || got != c.want {
+			t.Errorf("restoring %s from %s replaces %q, with the error %v; want %q", c.target, c.from, got, err, c.want)
+		}
+	}
+}
+
+func TestRestoreOfAnAppNamesItsVolumes(t *testing.T) {
+	_, _, err := newCatalog(saved(1, "a", "shop/wal", "shop/pgdata", "blog/db")).choose("shop", "")
+	if want := "have backups: shop/pgdata, shop/wal"; !strings.HasSuffix(fmt.Sprint(err), want) {
+		t.Errorf("choose(shop) fails with %v, want %q", err, want)
+	}
+}

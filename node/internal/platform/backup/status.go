@@ -38,6 +38,9 @@ func (s *Service) statusOf(state *fsm.State) sup.BackupStatus {
 		if rec.Damaged {
 			status.Damage = describeDamage(rec)
 		}
+		if t.policy.Method == sup.BackupOff && !t.orphaned { // no later run would clear the failure
+			rec.FailedAt, rec.Failure, rec.Output = 0, "", ""
+		}
 		status.Backups = append(status.Backups, sup.BackupInfo{
 			Name: t.name(), Method: t.policy.Method, Every: t.policy.Every, Last: at(rec.Last), Size: rec.Size,
 			Duration: sup.Duration(rec.Duration).Round(time.Millisecond), Overdue: t.isOverdue(time.Now()),
