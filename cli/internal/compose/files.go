@@ -217,7 +217,9 @@ func (s *service) upload(at entry, source, target, mode string) {
 	packed, err := bundle.OpenAs(local, slug(target))
 	switch {
 	case errors.Is(err, bundle.ErrEmpty):
-		err = s.mountEmpty(bundle.OpenMount, local, target)
+		if packed, err = bundle.OpenMount(local, emptyLayout); err == nil {
+			s.mountEmpty(s.addSource(packed), target)
+		}
 	case info.IsDir() && s.mountEachFile(at, source, target, err != nil):
 		return
 	case err != nil:
@@ -275,19 +277,6 @@ func (s *service) mountPacked(packed *bundle.Source, from, target string) bool {
 	return fits
 }
 
-// mountEmpty mounts a directory without files. A bundle cannot be empty, so it holds that directory.
-func (s *service) mountEmpty(open func(string, bundle.Mount) (*bundle.Source, error), local, target string) error {
-	const inner = "empty"
-	packed, err := open(local, bundle.Mount{Points: map[string]bool{inner: true}})
-	if err != nil {
-		return err
-	}
-	name := s.unusedName(slug(target))
-	s.files.put(name, object{{"from", s.addSource(packed)}})
-	s.mount(path.Join(sup.FilesDir, name, inner), target, true)
-	return nil
-}
-
 // mountMissing refuses a mount unless the user accepts it, because a checkout that lacks a directory would empty it.
 func (s *service) mountMissing(at entry, local, target string, isDir bool) {
 	switch advice := vars.SampleAdvice(local); {
@@ -298,7 +287,8 @@ func (s *service) mountMissing(at entry, local, target string, isDir bool) {
 			local, cause.MissingWord)
 	default:
 		s.advise(at, "%s does not exist, so %s is empty", local, target)
-		_ = s.mountEmpty(bundle.OpenPoints, local, target) // it reads nothing
+		packed, _ := bundle.OpenPoints(local, emptyLayout) // it reads nothing
+		s.mountEmpty(s.addSource(packed), target)
 	}
 }
 

@@ -30,7 +30,7 @@ func (s *service) checkKeys(value any, pattern string, path []string) {
 			s.refuse(s.At(path...), "%s is not supported", name)
 		case name == "extra_hosts" && classify.OnlyNamesGateway(s.config):
 		case name == "volumes.bind.propagation" && fields[key] == "rprivate": // the default
-		case path[0] == s.section && slices.Contains([]string{"labels", "label_file", "deploy.labels"}, name) && s.readsLabels():
+		case path[0] == s.section && slices.Contains([]string{"labels", "label_file", "deploy.labels"}, name) && s.readsLabels:
 		case name == "cap_add" && classify.OnlyAddsNice(s.config) && !s.accepts(name):
 			s.advise(s.At(path...), "cap_add is ignored: %s runs without SYS_NICE, so it cannot raise its priority", s.Name)
 		case r.Kind == keys.Refused:

@@ -55,6 +55,18 @@ func (l *mountList) mountFile(target string, file object) {
 	l.files.put(l.mountName(slug(target), target), file)
 }
 
+// A bundle cannot be empty, so that of a directory without files holds emptyDir.
+const emptyDir = "empty"
+
+var emptyLayout = bundle.Mount{Points: map[string]bool{emptyDir: true}}
+
+// mountEmpty mounts a directory without files, given the digest of a bundle with emptyLayout.
+func (l *mountList) mountEmpty(digest, target string) {
+	name := l.unusedName(slug(target))
+	l.files.put(name, object{{"from", digest}})
+	l.mount(path.Join(sup.FilesDir, name, emptyDir), target, true)
+}
+
 func (l *mountList) mountTmpfs(v types.ServiceVolumeConfig) {
 	var options []string
 	if v.Tmpfs != nil && v.Tmpfs.Size > 0 {

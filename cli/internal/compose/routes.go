@@ -8,25 +8,12 @@ import (
 
 	"github.com/supnode/supnode/cli/internal/compose/cause"
 	"github.com/supnode/supnode/cli/internal/compose/classify"
-	"github.com/supnode/supnode/cli/internal/compose/networks"
 	"github.com/supnode/supnode/cli/internal/compose/proxylabels"
 )
 
-// externalNetworks returns the networks on which the service waits for a proxy that the cluster replaces.
-func (s *service) externalNetworks() []string {
-	if s.mergesNetworks {
-		return nil
-	}
-	return networks.External(s.Project.config, s.config)
-}
-
-func (s *service) readsLabels() bool {
-	return !s.inactive && (s.extra["route"] != nil || s.routes[s.Name].Hosts != nil || len(s.externalNetworks()) > 0)
-}
-
 // convertRoute combines the route of x-supnode, --route and the labels for a proxy.
 func (s *service) convertRoute() {
-	if !s.readsLabels() {
+	if !s.readsLabels {
 		return
 	}
 	written := s.extra["route"]
@@ -69,7 +56,7 @@ func (s *service) convertRoute() {
 func (c *converter) checkExternalNetworks() {
 	attached := map[string][]*service{}
 	for _, s := range c.services {
-		for _, name := range s.externalNetworks() {
+		for _, name := range s.externalNetworks {
 			attached[name] = append(attached[name], s)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/compose/cause"
 	"github.com/supnode/supnode/cli/internal/compose/classify"
 	"github.com/supnode/supnode/cli/internal/compose/escape"
+	"github.com/supnode/supnode/cli/internal/compose/networks"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -25,7 +26,10 @@ type service struct {
 	values   map[string]any // its part of the model
 	extra    map[string]any // the fields of x-supnode
 	inactive bool           // its profile is not active
-	isServed bool           // it has a route or a published port
+
+	externalNetworks []string // those on which it waits for a proxy that the cluster replaces
+	readsLabels      bool     // it has a route, or may get one
+	isServed         bool     // it has a route or a published port
 
 	secretCheck bool // its health check contains a credential, and is therefore omitted
 	credentials argsecrets.Set
@@ -119,6 +123,10 @@ func (s *service) convert() object {
 	if !sup.ChildID(s.Name).Valid() {
 		s.refuse(s.place(), "%.140q cannot be the ID of a child; use up to 128 letters, digits, _, - and non-leading dots", s.Name)
 	}
+	if !s.mergesNetworks {
+		s.externalNetworks = networks.External(s.Project.config, s.config)
+	}
+	s.readsLabels = !s.inactive && (s.extra["route"] != nil || s.routes[s.Name].Hosts != nil || len(s.externalNetworks) > 0)
 	s.checkKeys(s.values, "services.*", s.path())
 	s.checkExtension(s.values[extension], s.path(extension), "id", "behavior", "supervisor", "image", "volumes")
 	s.checkVariables()
