@@ -36,7 +36,7 @@ func (c *command) restore() *cobra.Command {
 		Long: "Show the backup and ask for confirmation. Then download it as a new copy, and restart the children that\n" +
 			"have the volume on that copy. The former copy stays on its disk. Ctrl-C cancels the restore until it\n" +
 			"replaces the volume. With --from, the backup is that of another volume, and the children stay stopped.\n" +
-			"Requires the admin role, or a token with --data.",
+			"Requires the admin role, or a token that may replace the data of the app.",
 		Example: "  supnode volumes restore shop/pgdata --node n2\n  supnode volumes restore shop/pgdata --at 2026-01-31T12:00:00Z\n" +
 			"  supnode volumes restore staging/pgdata --from shop/pgdata",
 		RunE: func(cmd *cobra.Command, args []string) error {
