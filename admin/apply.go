@@ -104,9 +104,10 @@ func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Bo
 	return newChangeList(done.Changes, warnings, retainedKeys(done), slices.DeleteFunc(a.drift(ctx, &spec), isAboutVolume)), nil
 }
 
-// retainedKeys returns the warnings about the keys whose supervisor a request has removed.
+// retainedKeys returns the warnings about the keys whose supervisor a request has removed, and about the nodes that
+// retain the previous rules of its routes.
 func retainedKeys(done fsm.Outcome) []warning.Warning {
-	return warning.List(warning.DataLoss, done.Warnings...)
+	return append(warning.List(warning.DataLoss, done.Warnings...), warning.List(warning.Drift, warning.Unconfirmed(done.Unconfirmed)...)...)
 }
 
 // dryRun previews the scale in q, or the apply of its prepared manifest.

@@ -122,6 +122,6 @@ func (a *api) changeSecret(ctx context.Context, w param.Writing, name string, cm
 	if now, ok := a.after(ctx, done, backend.SecretsQuery(info.Name)); ok {
 		info = now.Secrets[0]
 	}
-	info.ChangedVariables = done.Variables
+	info.ChangedVariables, info.Unconfirmed = done.Variables, done.Unconfirmed
 	return &struct{ Body sup.SecretInfo }{info}, nil
 }

@@ -22,3 +22,16 @@ func (c *Client) RenewCertificate(ctx context.Context, host string) (expires tim
 	renewed, err := fetch[struct{ Expires time.Time }](ctx, c, r)
 	return renewed.Expires, err
 }
+
+// SetMaintenance makes the routes of a top-level supervisor answer with a notice, or ends that if m is nil. It returns
+// the nodes that are down or have not confirmed the change in time.
+func (c *Client) SetMaintenance(
+	ctx context.Context, n supervisor.Name, m *supervisor.Maintenance,
+) (unconfirmed []supervisor.NodeName, err error) {
+	r := del("supervisors", string(n), "maintenance")
+	if m != nil {
+		r = put("supervisors", string(n), "maintenance").with(m)
+	}
+	change, err := fetch[struct{ Unconfirmed []supervisor.NodeName }](ctx, c, r)
+	return change.Unconfirmed, err
+}

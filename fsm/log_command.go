@@ -503,6 +503,8 @@ type Outcome struct {
 	WaitingMessages int `cbor:"841,keyasint,omitempty" since:"7,optional"`
 	// Warnings name the removed supervisors whose keys the request has retained. The leader adds them to its reply.
 	Warnings []string `cbor:"990,keyasint,omitempty" since:"8,optional"`
+	// Unconfirmed may still serve routes by the rules from before the request. The leader adds them to its reply.
+	Unconfirmed []sup.NodeName `cbor:"1740,keyasint,omitempty" since:"13,optional"`
 }
 
 // Kill is a child that was killed because a graceful stop did not end it.

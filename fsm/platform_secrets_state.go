@@ -58,7 +58,8 @@ func (s *State) checkSecrets(names []string, assumed ...string) *sup.Problem {
 // secretUser is a child, replica set or template that names a secret.
 type secretUser struct {
 	sup.Key
-	secret string
+	secret  string
+	byRoute bool // the nodes use it, not the child
 }
 
 // templateUser stands for a template and its children in a secretUser.
@@ -90,8 +91,8 @@ func (h heldSpec) secretUsers(fromTemplate bool, yield func(secretUser) bool) bo
 			k.Child = templateUser
 		}
 		names := c.SecretNames()
-		for _, name := range append(names, routeSecrets(c.Route)...) {
-			if !yield(secretUser{k, name}) {
+		for i, name := range append(names, routeSecrets(c.Route)...) {
+			if !yield(secretUser{k, name, i >= len(names)}) {
 				return false
 			}
 		}

@@ -47,6 +47,10 @@ func (s *State) describeSecrets(secrets []*Secret) []sup.SecretInfo {
 	seen := map[secretUser]bool{}
 	addUser := func(user secretUser) *sup.SecretInfo {
 		info := byName[user.secret]
+		if info != nil {
+			info.RoutesOnly = user.byRoute && (info.RoutesOnly || len(info.Users) == 0)
+		}
+		user.byRoute = false
 		if info != nil && len(info.Users) < maxSecretUsers && !seen[user] {
 			seen[user], info.Users = true, append(info.Users, user.Key.String())
 		}
@@ -59,7 +63,7 @@ func (s *State) describeSecrets(secrets []*Secret) []sup.SecretInfo {
 		}
 		// A secretUser without a child stands for a whole tree, so that seen also removes repeated
 		// supervisors.
-		if tree := (secretUser{sup.Key{Supervisor: TopLevel(user.Supervisor)}, user.secret}); !seen[tree] {
+		if tree := (secretUser{Key: sup.Key{Supervisor: TopLevel(user.Supervisor)}, secret: user.secret}); !seen[tree] {
 			seen[tree], info.Supervisors = true, append(info.Supervisors, tree.Supervisor)
 		}
 	}

@@ -17,6 +17,22 @@ import (
 
 // handleDo runs a command on the leader.
 func (s *server) handleDo(ctx context.Context, req request.Envelope) (fsm.Outcome, error) {
+	var afterwards []func(context.Context, *fsm.Outcome)
+	for _, hooks := range s.node.hooks {
+		if hooks.Around != nil {
+			afterwards = append(afterwards, hooks.Around(s, &req.Command))
+		}
+	}
+	o, err := s.dispatch(ctx, req)
+	for _, after := range afterwards {
+		if after != nil && err == nil && o.Problem == nil {
+			after(ctx, &o)
+		}
+	}
+	return o, err
+}
+
+func (s *server) dispatch(ctx context.Context, req request.Envelope) (fsm.Outcome, error) {
 	switch c := req.Command; {
 	case c.Upgrade != nil, c.Set != nil, c.ForgetNode != nil:
 		return s.executeExclusively(ctx, req)

@@ -39,6 +39,9 @@ type SecretInfo struct {
 	Supervisors []Name    `json:"supervisors,omitempty" doc:"Top-level supervisors of all users. Omitted in lists."`
 
 	ChangedVariables []string `json:"changed_variables,omitempty" output:"none" doc:"In a dry run with compare: the variables that differ, marked + if added and - if removed." since:"6"`
+
+	RoutesOnly  bool       `json:"routes_only,omitempty" doc:"Only routes use the secret, so a new value takes effect without a restart." since:"13"`
+	Unconfirmed []NodeName `json:"unconfirmed,omitempty" doc:"After a put or revert of a route's password, the nodes that may still accept the previous value." since:"13"`
 }
 
 // SecretNotFoundError means that no secret has the name.

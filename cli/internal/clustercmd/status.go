@@ -84,6 +84,7 @@ func (c *command) printAppStatus(ctx context.Context) error {
 		return session.Pairs(c.Out, [][2]string{
 			{"problems", c.describeProblems(ctx, node.Status{})},
 			{"status", describe.Status(s)},
+			{"maintenance", describe.Maintenance(s)},
 			{"health", describe.Health(s.Health) + lastProbes(s.SlowStarts) + adviceLines(s.Advice)},
 			{"ready", describe.ReadyCount(s.Health)},
 			{"rollout", describe.Rollout(s.Rollout)},
@@ -268,6 +269,7 @@ func describeReady(n int, known bool) string {
 func describeRoutes(routes []supervisor.RouteInfo, known bool) (lines []string) {
 	for _, r := range routes {
 		line := fmt.Sprintf("%s to %s/%s, %s", r.URL, r.Supervisor, r.Child, describeReady(r.Ready, known))
+		line += describe.When(r.Protected, ", protected") + describe.When(r.Maintenance, ", in maintenance")
 		if r.Failed > 0 {
 			line += fmt.Sprintf(", %d of %d requests failed in the last minute", r.Failed, r.Requests)
 		}

@@ -3,6 +3,7 @@ package describe
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -140,7 +141,9 @@ func route(r *supervisor.Route) string {
 	}
 	return strings.Join(r.Hosts, ", ") + When(r.Path != "/", " at "+r.Path) +
 		When(r.Port != 0, fmt.Sprintf(" to port %d", r.Port)) + ", tls " + r.TLS +
-		When(len(r.RedirectFrom) > 0, ", redirects from "+strings.Join(r.RedirectFrom, ", ")) + When(r.Sticky, ", sticky")
+		When(len(r.RedirectFrom) > 0, ", redirects from "+strings.Join(r.RedirectFrom, ", ")) + When(r.Sticky, ", sticky") +
+		When(r.Password != "", ", password "+r.Password) + When(len(r.Allow) > 0, ", only from "+strings.Join(r.Allow, ", ")) +
+		When(r.Compress, ", compressed") + When(len(r.Headers) > 0, ", headers "+strings.Join(slices.Sorted(maps.Keys(r.Headers)), ", "))
 }
 
 func publish(ports supervisor.Publish) string {

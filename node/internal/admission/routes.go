@@ -6,12 +6,13 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/manifest/warning"
+	"github.com/supnode/supnode/internal/secret/password"
 	"github.com/supnode/supnode/internal/textutil/pemfile"
 	"github.com/supnode/supnode/node/internal/platform/certs"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// checkRoutes refuses certificates that the nodes could not serve, routes that no node would, and
+// checkRoutes refuses certificates and passwords that the nodes could not use, routes that no node would serve, and
 // published ports that routes need. Apply refuses duplicates.
 func (r *candidate) checkRoutes(ctx context.Context) *sup.Problem {
 	if r.Kind == fsm.IntentRestart {
@@ -37,9 +38,26 @@ func (r *candidate) checkRoutes(ctx context.Context) *sup.Problem {
 	return r.CheckRoutePorts(ctx, next)
 }
 
+// checkPasswords explains why no visitor could pass the password of a route, or returns "".
+func (r *candidate) checkPasswords(route *sup.Route) (why string) {
+	var stored *fsm.Secret
+	r.View(func(s *fsm.State) { stored = s.Secret(route.PasswordSecret()) })
+	if stored == nil {
+		return "" // Apply refuses a missing secret
+	}
+	value, err := r.Keys.Value(stored)
+	if err != nil {
+		return err.Error()
+	}
+	if _, err := password.Parse(value); err != nil {
+		return fmt.Sprintf("secret %q is unusable as a password: %s", stored.Name, err)
+	}
+	return ""
+}
+
 func (r *candidate) checkRoute(k sup.Key, route *sup.Route) (field, why string) {
-	if route.IsProtected() || route.Compress || len(route.Headers) > 0 {
-		return "route", "password, allow, compress and headers are not enforced yet"
+	if why := r.checkPasswords(route); why != "" {
+		return "route.password", why
 	}
 	var stored *fsm.Secret
 	members := 0

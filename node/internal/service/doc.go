@@ -23,6 +23,7 @@
 //     - Run: Run a loop on every node, with or without a leader.
 //     - Lead: Run a loop while the node leads.
 //     - Prepare, Answer: Complete, refuse or answer a client's request on the leader.
+//     - Around: Delay the reply to a request until it has taken effect on the nodes.
 //     - Blocks: Delay a change of the servers.
 //     - Problems, Metrics: Find faults of a kind in internal/health (a loop calls health.Report
 //     instead); export metrics.

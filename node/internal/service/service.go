@@ -37,6 +37,9 @@ type Hooks struct {
 	// Prepare completes or refuses a request on the leader, before the admission checks. It may replace
 	// the fields of the request's command, but must not modify what they point to.
 	Prepare func(context.Context, Server, *Request) *sup.Problem
+	// Around sees a client's request on the leader before it runs. The function that it returns, if any, runs after a
+	// success, and may delay the reply and add to it.
+	Around func(Server, *fsm.Command) (after func(context.Context, *fsm.Outcome))
 	// Blocks explains why a change of the servers must wait, or returns "".
 	Blocks func(context.Context, Server, voters.Move) string
 	// Problems lists the faults that the service can find.

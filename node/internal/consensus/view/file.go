@@ -26,6 +26,7 @@ const File = "view"
 
 const (
 	// servicesPause is the least time between two saves for the services alone, which a rollout changes often.
+	// It does not apply to the guards of routes, without which a restarted server would admit too many.
 	servicesPause = time.Second
 	// saveRetry is the pause after a failed save.
 	saveRetry = 10 * time.Second
@@ -125,8 +126,9 @@ func (h *Holder) saveChanges(ctx context.Context) {
 	}
 	isUrgent := func(now *Snapshot) bool {
 		v := now.toSave()
+		services := v.Services.Content
 		v.Services = h.Saved().Services
-		return !sameContent(v, h.Saved())
+		return !sameContent(v, h.Saved()) || !sameGuards(&services, &v.Services.Content)
 	}
 	for last := false; !last && h.Await(ctx, isUnsaved); {
 		last = ctx.Err() != nil

@@ -41,6 +41,7 @@ var (
 type pool struct {
 	*http.Transport
 	created time.Time
+	rules   string // see Replica.Rules
 }
 
 func newTransport(responseTimeout time.Duration) *http.Transport {
@@ -49,15 +50,15 @@ func newTransport(responseTimeout time.Duration) *http.Transport {
 		DisableCompression:    true, IdleConnTimeout: idleReuse, MaxIdleConnsPerHost: maxIdle, MaxResponseHeaderBytes: 1 << 20}
 }
 
-func (p *Proxy) pool(id any, responseTimeout time.Duration) *pool {
+func (p *Proxy) pool(r Replica, responseTimeout time.Duration) *pool {
 	p.mu.Lock()
-	old := p.pools[id]
-	if old != nil && time.Since(old.created) < maxReuse && old.ResponseHeaderTimeout == responseTimeout {
+	old := p.pools[r.ID]
+	if old != nil && time.Since(old.created) < maxReuse && old.ResponseHeaderTimeout == responseTimeout && old.rules == r.Rules {
 		p.mu.Unlock()
 		return old
 	}
-	next := &pool{created: time.Now(), Transport: newTransport(responseTimeout)}
-	p.pools[id] = next
+	next := &pool{created: time.Now(), Transport: newTransport(responseTimeout), rules: r.Rules}
+	p.pools[r.ID] = next
 	p.mu.Unlock()
 	if old != nil {
 		old.CloseIdleConnections()
@@ -66,7 +67,7 @@ func (p *Proxy) pool(id any, responseTimeout time.Duration) *pool {
 }
 
 // Retain ends the streams of all other replicas, and closes their connections as soon as they are idle,
-// because a stop signal waits for them.
+// because a stop signal waits for them. It also ends the streams whose clients the table no longer admits.
 func (p *Proxy) Retain(keep func(id any) bool) {
 	var closers []func()
 	p.mu.Lock()
@@ -78,9 +79,8 @@ func (p *Proxy) Retain(keep func(id any) bool) {
 		}
 	}
 	for stream := range p.streams {
-		if !keep(stream.replica) {
-			closers = append(closers, stream.retire)
-			delete(p.streams, stream)
+		if end := p.review(stream); end != nil {
+			closers = append(closers, end)
 		}
 	}
 	p.mu.Unlock()
@@ -178,7 +178,7 @@ func (p *Proxy) send(r *http.Request, a *attempt) (*http.Response, error) {
 		single.DisableKeepAlives = true
 		return single.RoundTrip(r)
 	}
-	return p.pool(a.replica.ID, a.timeout).RoundTrip(r)
+	return p.pool(a.replica, a.timeout).RoundTrip(r)
 }
 
 // balancer sends the request of an exchange to the replicas of its route.
@@ -198,6 +198,10 @@ func (b balancer) RoundTrip(r *http.Request) (res *http.Response, err error) {
 	var repeated bool
 	var try func(Replica) error
 	try = func(replica Replica) error {
+		if replica.Rules != b.x.route.Guard.Rules {
+			res, err = nil, errRulesChanged
+			return nil
+		}
 		a := &attempt{replica: replica, deadline: deadline, timeout: b.route().ResponseTimeout, repeated: repeated}
 		a.webSocket = strings.EqualFold(r.Header.Get("Upgrade"), "websocket")
 		b.x.Replica = replica.Name

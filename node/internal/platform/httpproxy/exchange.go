@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/klauspost/compress/gzip"
 )
 
 // exchange is the response to one request. It disconnects a client that stalls, which would otherwise
@@ -20,11 +22,20 @@ type exchange struct {
 	response *response    // nil until a replica answers
 	ended    sync.Once
 	cookie   stickyCookie
+
+	proxy        *Proxy
+	route        Route // in the table by which the request was checked
+	again        bool  // see recheck
+	rechecks     int
+	planned      bool   // a status of 500 or more is no failure
+	sentPassword bool   // the header Authorization is meant for the node
+	session      string // the cookie that the response sets after a login
+	gzip         *gzip.Writer
 }
 
 // newExchange returns an exchange, and the request to use in it.
-func newExchange(stop context.Context, w http.ResponseWriter, r *http.Request) (*exchange, *http.Request) {
-	x := &exchange{ResponseWriter: w, Outcome: Outcome{Request: r}, stop: stop, began: time.Now()}
+func (p *Proxy) newExchange(stop context.Context, w http.ResponseWriter, r *http.Request) (*exchange, *http.Request) {
+	x := &exchange{ResponseWriter: w, Outcome: Outcome{Request: r}, stop: stop, began: time.Now(), proxy: p}
 	if r.ContentLength != 0 {
 		// Otherwise the server closes the body when the response begins. A transport that still reads it
 		// then closes its connection, which cuts the response.
@@ -38,6 +49,7 @@ func newExchange(stop context.Context, w http.ResponseWriter, r *http.Request) (
 
 // finish ends an exchange and records its outcome.
 func (p *Proxy) finish(x *exchange) {
+	x.releaseCompressor()
 	x.conclude()
 	if x.uploading() && x.Request.ProtoMajor == 1 {
 		// If the server had to interrupt the transport's read, it would then clear the deadline.
@@ -78,6 +90,10 @@ func (x *exchange) WriteHeader(status int) {
 	}
 	if status >= http.StatusOK {
 		x.Status, x.Latency = status, time.Since(x.began)
+		x.editHeaders(x.Header())
+		if x.route.Compress && x.response != nil {
+			x.beginCompression(status)
+		}
 		// In full duplex, the server cannot reuse a connection whose request is answered before its end.
 		if x.stop.Err() != nil || x.uploading() && x.Request.ProtoMajor == 1 {
 			x.Header().Set("Connection", "close") // HTTP/2 sends GOAWAY instead
@@ -93,6 +109,16 @@ func (x *exchange) Write(b []byte) (int, error) {
 	if x.Status == 0 {
 		x.WriteHeader(http.StatusOK)
 	}
+	if x.gzip != nil {
+		return x.gzip.Write(b)
+	}
+	return wire{x}.Write(b)
+}
+
+// wire takes the body of a response as the client gets it.
+type wire struct{ *exchange }
+
+func (x wire) Write(b []byte) (int, error) {
 	defer x.watch().Stop()
 	n, err := x.ResponseWriter.Write(b)
 	x.Bytes += int64(n)
@@ -103,6 +129,11 @@ func (x *exchange) Write(b []byte) (int, error) {
 }
 
 func (x *exchange) FlushError() error {
+	if x.gzip != nil {
+		if err := x.gzip.Flush(); err != nil {
+			return err
+		}
+	}
 	defer x.watch().Stop()
 	return http.NewResponseController(x.ResponseWriter).Flush()
 }

@@ -38,6 +38,11 @@ type Route struct {
 	ResponseTimeout    time.Duration // 0 is no limit
 	Draining           bool          // a replica is finishing its requests before it stops
 	Cookie, CookiePath string        // the name and the scope of the cookie, if the route is sticky
+
+	Guard    Guard
+	Stopped  bool // its app is stopped
+	Compress bool
+	Headers  http.Header // see NewHeaders
 }
 
 // publicPort returns the port at which a client of HTTP reaches HTTPS. If the client used port 80 and the
@@ -56,6 +61,7 @@ type Host struct {
 	TLS, ACME   bool
 	Certificate func() *tls.Certificate // returns nil until there is one
 	Redirects   map[string]string       // by path, the host to which requests are redirected, if any
+	Passwords   []*Passwords            // of all its routes
 }
 
 // wildcardLabel is the part of a host name that a wildcard stands for.
@@ -100,6 +106,8 @@ type Replica struct {
 	Dial func(context.Context) (net.Conn, error)
 	// Cookie is the value that brings the client back to this replica, if the route is sticky.
 	Cookie string
+	// Rules is Guard.Rules in the table that lists the replica. Dial vouches that its requests have passed them.
+	Rules string
 }
 
 // Proxy serves the routes of a Cluster on any number of listeners.
@@ -107,7 +115,9 @@ type Proxy struct {
 	cluster Cluster
 	waiting atomic.Int64 // requests without a response from a replica
 
-	idle idleClients
+	idle        idleClients
+	logins      *logins
+	compressing chan struct{} // one element for each response that is being compressed
 
 	mu      sync.Mutex
 	pools   map[any]*pool // by Replica.ID
@@ -117,7 +127,10 @@ type Proxy struct {
 
 // New returns a Proxy.
 func New(c Cluster) *Proxy {
-	return &Proxy{cluster: c, pools: map[any]*pool{}, streams: map[*response]bool{}, keep: func(any) bool { return true }}
+	return &Proxy{
+		cluster: c, pools: map[any]*pool{}, streams: map[*response]bool{}, keep: func(any) bool { return true },
+		logins: newLogins(), compressing: make(chan struct{}, maxCompressors),
+	}
 }
 
 // quiet discards the messages of net/http, most of which any client can provoke.
@@ -158,7 +171,7 @@ func (p *Proxy) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error
 func (p *Proxy) serveHTTP(w *exchange, r *http.Request) {
 	t, name := p.cluster.Table(), canonicalHost(r.Host)
 	client, trusted := t.clientOf(r)
-	w.Client = client
+	w.Client, w.Route, w.route, w.sentPassword, w.session = client, "", Route{}, false, "" // an earlier check has set them
 	if r.URL.RawPath != "" {
 		keepEscapes(r.URL)
 	}
@@ -176,6 +189,7 @@ func (p *Proxy) serveHTTP(w *exchange, r *http.Request) {
 	prefix := host.match(r.URL.Path)
 	if prefix != "" {
 		w.Route = key + prefix
+		w.route = t.Routes[w.Route]
 	}
 	switch {
 	case prefix == "" || r.Method == http.MethodConnect || r.URL.Opaque != "":
@@ -185,8 +199,11 @@ func (p *Proxy) serveHTTP(w *exchange, r *http.Request) {
 	case host.Redirects[prefix] != "" && (secure || !host.TLS):
 		redirectToHost(w, r, host.Redirects[prefix], secure)
 	case secure || !host.TLS:
-		w.cookie = readCookie(r, t.Routes[w.Route], secure)
-		p.forward(w, r, trusted)
+		if p.admit(w, r, secure) {
+			w.sentPassword = w.sentPassword || host.repeatsLogin(r, w.began)
+			w.cookie = readCookie(r, w.route, secure)
+			p.forward(w, r, trusted)
+		}
 	case host.Certificate() == nil:
 		w.refuse(http.StatusServiceUnavailable, "this host has no certificate yet")
 	default:
@@ -219,10 +236,17 @@ func (p *Proxy) forward(x *exchange, r *http.Request, trusted bool) {
 	}
 	defer end()
 	(&httputil.ReverseProxy{
-		Rewrite:   func(pr *httputil.ProxyRequest) { rewrite(pr, trusted) },
+		Rewrite: func(pr *httputil.ProxyRequest) {
+			rewrite(pr, trusted)
+			removeSessions(pr.Out.Header)
+			if x.sentPassword {
+				delete(pr.Out.Header, "Authorization")
+			}
+		},
 		Transport: balancer{p, x}, BufferPool: buffers{}, ErrorLog: quiet,
 		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, err error) { x.fail(err) },
 	}).ServeHTTP(x, r)
+	x.completeCompression()
 }
 
 func contains(prefixes []netip.Prefix, addr netip.Addr) bool {
@@ -232,18 +256,28 @@ func contains(prefixes []netip.Prefix, addr netip.Addr) bool {
 // clientOf returns the nearest sender of a request that is not a trusted proxy, and whether the peer is one.
 func (t *Table) clientOf(r *http.Request) (client netip.Addr, trusted bool) {
 	peer, _ := netip.ParseAddrPort(r.RemoteAddr)
-	client = peer.Addr()
+	client = peer.Addr().WithZone("") // no range contains an address with a zone
 	if !contains(t.Trusted, client) {
 		return client, false
 	}
 	for _, hop := range slices.Backward(strings.Split(strings.Join(r.Header["X-Forwarded-For"], ","), ",")) {
-		addr, err := netip.ParseAddr(strings.TrimSpace(hop))
+		addr, err := parseHop(strings.TrimSpace(hop))
 		if err != nil || !contains(t.Trusted, client) {
 			break
 		}
 		client = addr.WithZone("") // a zone can be any text
 	}
 	return client, true
+}
+
+// parseHop also accepts the port that some balancers add. The request would otherwise seem to be the balancer's own.
+func parseHop(hop string) (netip.Addr, error) {
+	addr, err := netip.ParseAddr(hop)
+	if err == nil {
+		return addr, nil
+	}
+	withPort, err := netip.ParseAddrPort(hop)
+	return withPort.Addr(), err
 }
 
 // rewrite keeps the request as it is, apart from the headers that describe the client.

@@ -27,23 +27,21 @@ type Outcome struct {
 	Bytes   int64 // of the response's body, unless the protocol was switched
 	// Latency is the time until the response began, and Duration the time until it ended.
 	Latency, Duration time.Duration
-	// Failed is set for a status of 500 or more, a response that the replica cut, and a client that gave up.
+	// Failed is set for a status of 500 or more that no operator has asked for, a response that the replica cut, and a
+	// client that gave up.
 	Failed bool
 	// Cause explains why the client did not get a whole response of a replica. Only Detail may quote what
 	// the client or the replica has sent.
 	Cause, Detail string
 }
 
-// refuse answers a request that reaches no replica.
-func (x *exchange) refuse(status int, cause string) {
-	http.Error(x, cause, status)
-	x.Cause = cause
-}
-
 // fail answers a request for which no replica has sent a response.
 func (x *exchange) fail(err error) {
 	left := x.Request.Context().Err() != nil
 	switch {
+	case errors.Is(err, errRulesChanged):
+		x.recheck()
+		return
 	case x.body != nil && x.body.broken.Load():
 		x.refuse(http.StatusBadRequest, "the body of the request is incomplete or malformed")
 		return
@@ -78,11 +76,14 @@ func (x *exchange) conclude() {
 	case r == nil:
 	case r.ended.Load():
 		x.Cause = "the stream was closed because its replica stops"
+		if r.revoked.Load() {
+			x.Cause = "the stream was closed because the route no longer admits its client"
+		}
 	case r.err == nil:
 	case x.Request.Context().Err() != nil || x.body != nil && x.body.broken.Load():
 		x.Cause = causeClientLeft
 	default:
 		x.Failed, x.Cause, x.Detail = true, "the replica cut its response short", r.err.Error()
 	}
-	x.Failed = x.Failed || x.Status >= http.StatusInternalServerError
+	x.Failed = x.Failed || x.Status >= http.StatusInternalServerError && !x.planned
 }

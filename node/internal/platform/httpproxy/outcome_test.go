@@ -87,7 +87,7 @@ func TestClientThatGivesUpCountsAsAFailure(t *testing.T) {
 	cancel()
 	q, _ := http.NewRequestWithContext(ctx, "GET", "/", nil)
 	for waited, failed := range map[time.Duration]bool{-time.Hour: false, slowResponseThreshold: true} {
-		x, _ := newExchange(t.Context(), httptest.NewRecorder(), q)
+		x, _ := New(nil).newExchange(t.Context(), httptest.NewRecorder(), q)
 		x.began = x.began.Add(-waited)
 		x.fail(context.Canceled)
 		x.conclude()

@@ -17,11 +17,13 @@ type response struct {
 	err error // of a read, other than io.EOF
 
 	// These are set for a stream.
-	proxy     *Proxy
+	exchange  *exchange
 	replica   any
 	conn      net.Conn
 	webSocket bool
 	ended     atomic.Bool // by the proxy
+	retired   bool        // guarded by the proxy's lock
+	revoked   atomic.Bool // the rules of its route have ended it
 }
 
 // isStream reports whether a response has no end for which a stop could wait. The events that answer a POST,
@@ -38,20 +40,35 @@ func (b balancer) follow(res *http.Response, a *attempt) {
 	b.x.response = r
 	if res.StatusCode == http.StatusSwitchingProtocols {
 		b.x.Status, b.x.Latency = res.StatusCode, time.Since(b.x.began)
+		b.x.editHeaders(res.Header) // no call of WriteHeader follows
 	} else {
 		res.Body = r
 	}
 	if !isStream(res) {
 		return
 	}
-	r.proxy, r.replica, r.conn, r.webSocket = b.Proxy, a.replica.ID, a.conn, a.webSocket
+	r.exchange, r.replica, r.conn, r.webSocket = b.x, a.replica.ID, a.conn, a.webSocket
 	b.mu.Lock()
 	b.streams[r] = true
-	kept := b.keep(r.replica)
+	end := b.review(r)
 	b.mu.Unlock()
-	if !kept {
-		r.retire()
+	if end != nil {
+		end()
 	}
+}
+
+// review returns the function that ends a stream if the current table requires that, or nil. It needs the lock.
+func (p *Proxy) review(r *response) (end func()) {
+	switch {
+	case p.isRevoked(r.exchange):
+		r.revoked.Store(true)
+		delete(p.streams, r)
+		return r.end
+	case !r.retired && !p.keep(r.replica):
+		r.retired = true
+		return r.retire
+	}
+	return nil
 }
 
 // webSocketLinger is how long a WebSocket outlasts its replica's place in a route. A stopping replica or its
@@ -75,7 +92,8 @@ func (r *response) end() {
 
 // forget removes a stream from its proxy.
 func (r *response) forget() {
-	if p := r.proxy; p != nil {
+	if r.exchange != nil {
+		p := r.exchange.proxy
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		delete(p.streams, r)

@@ -50,9 +50,11 @@ func (p *Proxy) Serve(ctx, stop context.Context, l Listener) {
 	clients := &acceptor{Listener: l.Socket, proxy: p, config: l, ctx: ctx, stop: stop}
 	server := &http.Server{
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			x, r := newExchange(stop, w, r)
+			x, r := p.newExchange(stop, w, r)
 			defer p.finish(x) // also after the panic that aborts a response
-			p.serveHTTP(x, r)
+			for p.serveHTTP(x, r); x.again; p.serveHTTP(x, r) {
+				x.again = false
+			}
 		}),
 		ConnState:      p.idle.track,
 		BaseContext:    func(net.Listener) context.Context { return ctx },

@@ -21,7 +21,9 @@ func idleListeners(state *fsm.State) (found []service.Problem) {
 	}
 	services := state.Services()
 	for _, r := range services.Routes {
-		check("route "+r.Name(), r.Owner, r.Backends)
+		if !r.InMaintenance() { // its visitors get the notice either way
+			check("route "+r.Name(), r.Owner, r.Replicas())
+		}
 	}
 	for _, p := range services.Ports {
 		check("port "+string(p.Listen), p.Owner, p.Backends)
@@ -63,6 +65,9 @@ func routeHealth(route fsm.Route, answers map[sup.NodeName]routeStatus) (sum pro
 		sum.Requests, sum.Failed, sum.Seconds = sum.Requests+h.Requests, sum.Failed+h.Failed, sum.Seconds+h.Seconds
 		sum.Samples = append(sum.Samples, h.Samples...)
 	}
+	if route.InMaintenance() { // no later success would outweigh the failures from before it
+		sum.Samples = nil
+	}
 	sum.Failure = proxy.Judge(sum.Samples, "requests")
 	return sum
 }
@@ -85,7 +90,7 @@ func (r *Router) silentRoutes(ctx context.Context) (found []service.Problem) {
 	answers := r.surveyRoutes(ctx, t, "")
 	for _, route := range t.Routes {
 		h := routeHealth(route, answers)
-		if failure := proxy.JudgeSilence(h.Samples); failure != "" && h.Failure == "" && len(route.Backends) > 0 {
+		if failure := proxy.JudgeSilence(h.Samples); failure != "" && h.Failure == "" && len(route.Replicas()) > 0 {
 			p := service.WorkloadProblem(route.Owner.Supervisor, "route %s may still be failing: %s", route.Name(), failure)
 			found = append(found, p.About(route.Name()))
 		}

@@ -51,6 +51,9 @@ func (p *Publisher) localStatus(addrs []sup.ListenAddr) []portStatus {
 		if tried = tried && t.listens(listen, p.peers.Name); !tried {
 			err = p.probe(listen)
 		}
+		if !tried && errors.Is(err, syscall.EADDRINUSE) && p.routesYield != nil && p.routesYield(listen.Port()) {
+			err = nil
+		}
 		list[i] = statusOf(tried, err)
 		if list[i].Open {
 			list[i].Samples = p.Proxy.PortSamples(string(listen), time.Now())

@@ -14,11 +14,15 @@ type table struct {
 	fsm.Services
 	ports    map[sup.ListenAddr]*fsm.Service
 	addrs    map[sup.NodeName]string
+	answered []fsm.Route   // Routes, followed by Stopped
 	outdated chan struct{} // closed when it is replaced
 }
 
 func newTable(services fsm.Services) *table {
-	t := &table{services, map[sup.ListenAddr]*fsm.Service{}, map[sup.NodeName]string{}, make(chan struct{})}
+	t := &table{
+		Services: services, ports: map[sup.ListenAddr]*fsm.Service{}, addrs: map[sup.NodeName]string{},
+		answered: append(slices.Clip(services.Routes), services.Stopped...), outdated: make(chan struct{}),
+	}
 	for _, n := range services.Nodes {
 		t.addrs[n.Name] = n.Addr
 	}

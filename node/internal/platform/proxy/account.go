@@ -64,6 +64,7 @@ func (s *server) configure(c *Config) {
 	if old := s.table.Swap(t); old != nil {
 		close(old.outdated)
 		s.router.proxy.Retain(func(id any) bool { return t.replicas[id] })
+		s.router.streams.closeUnchecked(t)
 	}
 }
 

@@ -123,6 +123,8 @@ func (s *server) serveStream(ctx context.Context, from sup.NodeName, q streamReq
 	}
 	return func(ctx context.Context, client net.Conn) {
 		defer done()
+		ctx, forget := s.watchStream(ctx, from, q)
+		defer forget()
 		s.traffic.Pipe(ctx, client, conn, nil)
 	}, nil
 }

@@ -26,7 +26,7 @@ type Config struct {
 // hasBackend reports whether other nodes may send connections to this one.
 func (c *Config) hasBackend() bool {
 	return c.hasSibling() || slices.ContainsFunc(c.Services.Routes, func(r fsm.Route) bool {
-		return slices.ContainsFunc(r.Backends, func(b fsm.Backend) bool { return b.Node == c.Node })
+		return slices.ContainsFunc(r.Replicas(), func(b fsm.Backend) bool { return b.Node == c.Node })
 	}) || slices.ContainsFunc(c.Services.Ports, func(s fsm.Service) bool {
 		return slices.ContainsFunc(s.Backends, func(b fsm.Backend) bool { return b.Node == c.Node })
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -30,7 +31,8 @@ var (
 
 // RouteConfig is what the proxy needs for routes, besides Services.
 type RouteConfig struct {
-	Certificates map[string][]byte // PEM, by host
+	Certificates map[string][]byte    // PEM, by host
+	Passwords    map[string]Passwords // by secret
 	Thumbprint   string
 	RouteSettings
 }
@@ -66,39 +68,57 @@ func newRouteTable(c *Config, account func(Listener) *account) routeTable {
 		Thumbprint: c.Routes.Thumbprint, Routes: map[string]httpproxy.Route{}, Trusted: c.Routes.Trusted, Balancers: c.Routes.Balancers,
 		HTTPPort: c.Routes.HTTPPort, HTTPSPort: c.Routes.HTTPSPort, PublicPort: c.Routes.PublicPort}}
 	for i := range c.Services.Routes {
-		r := &c.Services.Routes[i]
-		p := newPool(r.Backends, streamRequest{Route: r.Name()}, account(Listener{Kind: kindRoute, Name: r.Name()}))
-		p.sticky = newStickiness(r)
-		t.routes[r.Name()] = routePool{r, p}
-		if !r.ServedBy(c.Node) {
-			continue
-		}
-		served := httpproxy.Route{ResponseTimeout: time.Duration(r.ResponseTimeout), Draining: r.Draining}
-		if p.sticky != nil {
-			served.Cookie, served.CookiePath = p.sticky.cookieName(), r.Path
-		}
-		t.web.Routes[r.Name()] = served
-		for _, b := range r.Backends {
-			t.replicas[routeReplica{r.Name(), idOf(&b), b.Port}] = true
-		}
-		host := t.web.Hosts[r.Host]
-		if host == nil {
-			host = &httpproxy.Host{
-				TLS: r.Secret != "", ACME: r.UsesACME(), Certificate: certs.Lazy(c.Routes.Certificates[r.Host]),
-				Redirects: map[string]string{},
-			}
-			t.web.Hosts[r.Host] = host
-		}
-		host.Paths, host.Redirects[r.Path] = append(host.Paths, r.Path), r.Redirect
+		t.add(c, &c.Services.Routes[i], false, account)
+	}
+	for i := range c.Services.Stopped {
+		t.add(c, &c.Services.Stopped[i], true, account)
 	}
 	return t
 }
 
-// admitRoute returns the backend that a node asks for, if that node serves the route.
+func (t *routeTable) add(c *Config, r *fsm.Route, stopped bool, account func(Listener) *account) {
+	guard := newGuard(c, r)
+	p := newPool(r.Replicas(), streamRequest{Route: r.Name(), Rules: guard.Rules}, account(Listener{Kind: kindRoute, Name: r.Name()}))
+	p.sticky = newStickiness(r)
+	t.routes[r.Name()] = routePool{r, p}
+	if !r.ServedBy(c.Node) {
+		return
+	}
+	served := httpproxy.Route{
+		ResponseTimeout: time.Duration(r.ResponseTimeout), Draining: r.Draining,
+		Guard: guard, Stopped: stopped, Compress: r.Compress, Headers: httpproxy.NewHeaders(r.Headers),
+	}
+	if p.sticky != nil {
+		served.Cookie, served.CookiePath = p.sticky.cookieName(), r.Path
+	}
+	t.web.Routes[r.Name()] = served
+	for _, b := range r.Replicas() {
+		t.replicas[routeReplica{r.Name(), idOf(&b), b.Port}] = true
+	}
+	host := t.web.Hosts[r.Host]
+	if host == nil {
+		host = &httpproxy.Host{
+			TLS: r.Secret != "", ACME: r.UsesACME(), Certificate: certs.Lazy(c.Routes.Certificates[r.Host]),
+			Redirects: map[string]string{},
+		}
+		t.web.Hosts[r.Host] = host
+	}
+	host.Paths, host.Redirects[r.Path] = append(host.Paths, r.Path), r.Redirect
+	if guard.Passwords != nil && !slices.Contains(host.Passwords, guard.Passwords) {
+		host.Passwords = append(host.Passwords, guard.Passwords)
+	}
+}
+
+// admitRoute returns the backend that a node asks for, if that node serves the route and knows its rules.
 func (t *table) admitRoute(from sup.NodeName, q streamRequest) (*pool, *fsm.Backend, error) {
 	r, ok := t.routes[q.Route]
 	if !ok || !r.ServedBy(from) {
 		return nil, nil, &sup.Problem{Code: sup.CodeForbidden, Detail: "node " + string(from) + " does not serve " + q.Route}
+	}
+	if !r.accepts(q) {
+		return nil, nil, &sup.Problem{
+			Code: sup.CodeForbidden, Detail: "nodes " + string(from) + " and " + string(t.Node) + " have different rules for " + q.Route,
+		}
 	}
 	b := r.pool.byID[q.Run]
 	if b == nil || b.Node != t.Node {
@@ -117,10 +137,11 @@ type router struct {
 	clients  atomic.Int64
 	full     atomic.Bool // a client has found no room since the last report
 	recorder recorder
+	streams  routeStreams
 }
 
 func newRouter(s *server) *router {
-	r := &router{server: s}
+	r := &router{server: s, streams: routeStreams{open: map[*routeStream]bool{}}}
 	r.proxy = httpproxy.New(r)
 	return r
 }
@@ -189,7 +210,9 @@ func (r *router) Try(ctx context.Context, route, cookie string, attempt func(htt
 			return conn, err
 		}
 		id := routeReplica{route, idOf(b), b.Port}
-		return attempt(httpproxy.Replica{ID: id, Name: b.Key.String(), Dial: dial, Cookie: p.sticky.cookieFor(b, cookie)})
+		return attempt(httpproxy.Replica{
+			ID: id, Name: b.Key.String(), Dial: dial, Cookie: p.sticky.cookieFor(b, cookie), Rules: p.request.Rules,
+		})
 	})
 }
 

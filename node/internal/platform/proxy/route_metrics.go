@@ -43,7 +43,7 @@ func (m *metrics) setRoutes(old, next []fsm.Route) {
 func (m *metrics) outdateSamples(old, next []fsm.Route) {
 	known := map[routeReplica]bool{}
 	for _, r := range old {
-		for _, b := range r.Backends {
+		for _, b := range r.Replicas() {
 			known[routeReplica{r.Name(), idOf(&b), b.Port}] = true
 		}
 	}
@@ -51,7 +51,7 @@ func (m *metrics) outdateSamples(old, next []fsm.Route) {
 	defer m.mu.Unlock()
 	for _, r := range next {
 		isNew := func(b fsm.Backend) bool { return !known[routeReplica{r.Name(), idOf(&b), b.Port}] }
-		if slices.ContainsFunc(r.Backends, isNew) {
+		if slices.ContainsFunc(r.Replicas(), isNew) {
 			recent := m.totals[Listener{Kind: kindRoute, Name: r.Name()}].recent
 			for i := range recent {
 				recent[i].Outdated = true

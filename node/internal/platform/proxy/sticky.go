@@ -43,8 +43,8 @@ func newStickiness(r *fsm.Route) *stickiness {
 		return nil
 	}
 	s := &stickiness{key: sha256.Sum256([]byte(r.StickyKey)), aliases: map[*fsm.Backend]alias{}, backends: map[uint64]*fsm.Backend{}}
-	for i := range r.Backends {
-		b := &r.Backends[i]
+	for i := range r.Replicas() {
+		b := &r.Replicas()[i]
 		a := alias{replica: s.hash(fmt.Append(nil, "replica ", b.Key, b.Version)), version: s.hash(fmt.Append(nil, "version ", b.Version))}
 		s.aliases[b], s.backends[a.replica] = a, b
 	}

@@ -43,6 +43,8 @@ type streamRequest struct {
 	Route      string          `json:"route,omitempty"`       // in place of Listen
 	Client     netip.Addr      `json:"client,omitzero"`       // of a published port
 	WebSocket  bool            `json:"websocket,omitempty"`   // see Target
+
+	Rules string `json:"rules,omitempty"` // the httpproxy.Guard that the requests of a route have passed
 }
 
 // admit returns the backend that a node asks for, if that node serves the port.

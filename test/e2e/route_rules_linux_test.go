@@ -1,0 +1,170 @@
+//go:build integration
+
+package e2e
+
+import (
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/harness"
+	"github.com/supnode/supnode/test/machine"
+	"github.com/supnode/supnode/test/pebble"
+)
+
+// sites is a cluster of three nodes that serve routes with certificates from Pebble.
+type sites struct {
+	*harness.Cluster
+	https map[string]string // by node
+}
+
+func startSites(t *testing.T) *sites {
+	challenges := machine.Addr()
+	ca := pebble.Start(t, challenges, time.Hour)
+	s := &sites{harness.New(t, harness.Config{}), map[string]string{}}
+	for i, plain := range []string{challenges, machine.Addr(), machine.Addr()} {
+		name := s.Names()[i]
+		s.https[name] = machine.Addr()
+		s.Must(s.Node(name).Configure(fmt.Sprintf("routes: {http: %q, https: %q, acme: {directory: %q, ca: %q}}",
+			plain, s.https[name], ca.Directory, ca.CA)))
+	}
+	s.StartNodes(s.Names()...)
+	return s
+}
+
+// manifest writes APP.yaml, whose one replica runs on n1, and returns the command that applies it.
+func (s *sites) manifest(app, version, fields string) (apply string) {
+	self, err := os.Executable()
+	s.Must(err)
+	s.Write(app+".yaml", fmt.Sprintf(`{name: %s, children: [{id: web, selector: {node: n1}, command: %q, env: {ROLE: web, V: %q},
+  update: {monitor: 0s}, %s}]}`,
+		app, self, version, fields))
+	return "supnode apply --watch 0 " + app + ".yaml"
+}
+
+// visit returns the status and the body of a request at a node, or its error.
+func (s *sites) visit(node, path, credentials string) string {
+	q, _ := http.NewRequestWithContext(s.Ctx, "GET", "https://"+s.https[node]+path, nil)
+	q.Host, q.Close = "shop.test", true
+	if user, password, ok := strings.Cut(credentials, ":"); ok {
+		q.SetBasicAuth(user, password)
+	}
+	res, err := (&http.Transport{TLSClientConfig: &tls.Config{ServerName: q.Host, InsecureSkipVerify: true}}).RoundTrip(q)
+	if err != nil {
+		return err.Error()
+	}
+	defer res.Body.Close()
+	body, _ := io.ReadAll(res.Body)
+	return fmt.Sprint(res.StatusCode, " ", string(body))
+}
+
+// expect does not wait, because a command returns only when every node enforces its rules.
+func (s *sites) expect(credentials, want string) {
+	s.Helper()
+	for node := range s.https {
+		if got := s.visit(node, "/slow", credentials); !strings.HasPrefix(got, want) {
+			s.Fatalf("%s answers %q for the credentials %q, want %q", node, got, credentials, want)
+		}
+	}
+}
+
+// omits runs a script whose output must not contain a text.
+func (s *sites) omits(script, text string) {
+	s.Helper()
+	if out := s.Run(script); strings.Contains(out, text) {
+		s.Errorf("%s prints %q, want no mention of it", script, text)
+	}
+}
+
+func (s *sites) await(path, want string) {
+	s.Helper()
+	for node := range s.https {
+		await.True(s, node+" answers "+want, func() bool { return strings.HasPrefix(s.visit(node, path, ""), want) })
+	}
+}
+
+func TestRulesOfARouteChangeAtOnceWithoutARestart(t *testing.T) {
+	t.Parallel()
+	s := startSites(t)
+	const protected = "route: {hosts: [shop.test], password: users}"
+	s.Refuses(s.manifest("shop", "1", protected), `secret "users" does not exist`)
+	s.Run("echo hunter2 | supnode secrets put users")
+	s.Refuses(s.manifest("shop", "1", protected), "USER:PASSWORD")
+	s.Run("echo anna:one | supnode secrets put users")
+	s.Run(s.manifest("shop", "1", protected))
+	s.await("/", "401") // the authority has passed the password
+	process := s.visit("n1", "/slow", "anna:one")
+	s.expect("anna:one", process)
+	s.Run("supnode certificates renew shop.test", "renewed")
+
+	s.omits("echo anna:two | supnode secrets put users", "next start")
+	s.expect("anna:one", "401")
+	s.expect("anna:two", process)
+	s.Refuses("echo 'anna:$apr1$a$b' | supnode secrets put users", "other than bcrypt", "nothing was changed")
+	s.Refuses("supnode secrets rm users", "is used by shop/web")
+	s.Refuses(s.manifest("api", "1", "route: {hosts: [shop.test], path: /api}"), "password: off")
+
+	s.Run(s.manifest("shop", "1", "route: {hosts: [shop.test], allow: [192.0.2.0/24]}"))
+	s.expect("anna:two", "403 the address 127.0.0.1")
+	s.Run(s.manifest("shop", "1", "route: shop.test"))
+	s.expect("", process)
+	s.Run(s.manifest("api", "1", "route: {hosts: [shop.test], path: /api}"))
+	s.Refuses(s.manifest("shop", "1", protected), "api/web has the open route shop.test/api")
+	s.Run("supnode rm --force api")
+
+	s.Run("supnode maintenance on shop --message 'Back soon'", "maintenance is on")
+	s.expect("", "503 Back soon")
+	s.Run(s.manifest("shop", "2", "route: shop.test") + " && supnode rollback --watch 0 shop")
+	s.expect("", "503 Back soon")
+	s.Run("supnode status", "1 ready, in maintenance")
+	s.omits("supnode status", "requests failed")
+	s.Run("supnode status shop", "Back soon", "supnode maintenance off shop")
+	s.Run("supnode maintenance on shop --allow 127.0.0.0/8")
+	s.expect("", "200")
+	s.Run("supnode maintenance off shop")
+	s.omits("supnode status shop", "maintenance")
+
+	s.Kill("n3")
+	delete(s.https, "n3")
+	s.Await("supnode nodes list | grep n3", "down")
+	s.Run(s.manifest("shop", "1", protected), "node n3 is down or has not confirmed")
+	s.expect("", "401")
+	s.omits(s.manifest("shop", "1", protected), "n3")
+	s.Run("echo anna:three | supnode secrets put users", "node n3 is down")
+}
+
+func TestStoppedAppAnswersUntilItsRouteIsClaimed(t *testing.T) {
+	t.Parallel()
+	s := startSites(t)
+	s.Run(s.manifest("shop", "1", "route: shop.test") + " && " + s.manifest("api", "1", "route: {hosts: [shop.test], path: /api}"))
+	s.await("/slow", "200")
+	s.Run("supnode stop api")
+	s.await("/api/slow", "503 This site is not running")
+	s.Run("supnode rm --force api && supnode stop shop")
+	s.await("/", "503 This site is not running")
+
+	s.Terminate("n2")
+	s.StartNodes("n2")
+	s.await("/", "503 This site is not running") // n2 has fetched the certificate again
+	s.omits("supnode status", "shop.test")
+	s.Refuses("supnode certificates renew shop.test", "no route has the host")
+
+	// Only the stopped app uses the listener, which gives way.
+	s.Run(s.manifest("edge", "1", fmt.Sprintf("publish: {listen: %q, nodes: [n1]}", s.https["n1"])))
+	await.True(t, "the published port works", func() bool { _, err := harness.Get(s.https["n1"]); return err == nil })
+	s.Run("supnode rm --force edge")
+	s.await("/", "503 This site is not running")
+
+	s.Run("supnode sup resume shop")
+	s.await("/slow", "200")
+	s.Run("supnode stop shop && " + s.manifest("next", "1", "route: shop.test"))
+	s.await("/slow", "200")
+	s.Run("supnode rm --force next")
+	s.await("/", "dial tcp") // the route does not return to shop
+}
