@@ -60,7 +60,7 @@ type audit struct {
 }
 
 // admitted adds the client's identity to the request's context.
-func admitted(r *http.Request, who *Token) *http.Request {
+func admitted(r *http.Request, who *caller) *http.Request {
 	if who == nil {
 		return r
 	}
@@ -72,7 +72,7 @@ type grantKey struct{}
 
 // callerName names the client of a request in audit lines.
 func callerName(ctx context.Context) string {
-	if who, ok := ctx.Value(grantKey{}).(*Token); ok {
+	if who, ok := ctx.Value(grantKey{}).(*caller); ok {
 		return who.Name
 	}
 	if _, ok := ctx.Value(http.LocalAddrContextKey).(*net.UnixAddr); ok {
@@ -113,7 +113,7 @@ func auditProgram(ctx context.Context, cmd fsm.Command) {
 
 // begin prepares the audit line of a request, which the first call of log writes. That call must not
 // wait for the end of the response, because a console or a download can last for hours.
-func (a *audit) begin(r *http.Request, who *Token, to route) (_ *http.Request, log func(status int)) {
+func (a *audit) begin(r *http.Request, who *caller, to route) (_ *http.Request, log func(status int)) {
 	if to.audit == auditNever || to.audit == auditTokens && who == nil {
 		return r, func(int) {}
 	}
@@ -123,7 +123,7 @@ func (a *audit) begin(r *http.Request, who *Token, to route) (_ *http.Request, l
 		once.Do(func() {
 			kv, asked := []any{"by", callerName(r.Context())}, r.URL.RequestURI()
 			if who != nil {
-				kv = append(kv, "role", string(who.Role))
+				kv = append(kv, "role", string(who.roleInApps()))
 			}
 			kv = append(kv, "client", r.RemoteAddr, "action", to.action)
 			if name, ok := fields.object.Load().(string); ok {
@@ -138,7 +138,7 @@ func (a *audit) begin(r *http.Request, who *Token, to route) (_ *http.Request, l
 }
 
 // refused logs an authorization failure, rate-limited, with a count of the suppressed lines.
-func (a *audit) refused(r *http.Request, who *Token, p *sup.Problem, now time.Time) {
+func (a *audit) refused(r *http.Request, who *caller, p *sup.Problem, now time.Time) {
 	client, _, err := net.SplitHostPort(r.RemoteAddr)
 	if err != nil {
 		client = r.RemoteAddr

@@ -23,7 +23,7 @@ type recheckKey struct{}
 
 // authorize checks the request's token. Probes, the Unix socket and static files need none. recheck
 // returns a problem once the token has been revoked, has expired or has lost its role.
-func (g *gate) authorize(r *http.Request, pattern string) (who *Token, recheck func() *sup.Problem, p *sup.Problem) {
+func (g *gate) authorize(r *http.Request, pattern string) (who *caller, recheck func() *sup.Problem, p *sup.Problem) {
 	valid := func() *sup.Problem { return nil }
 	if probe(r) || onSocket(r) || pattern == dashboardPage || pattern == dashboardFiles {
 		return nil, valid, nil
@@ -38,12 +38,19 @@ func (g *gate) authorize(r *http.Request, pattern string) (who *Token, recheck f
 	if p := g.checkStranger(r); p != nil {
 		return nil, valid, p
 	}
-	who, p = g.check(secret, role, request)
+	check := func() (*caller, *sup.Problem) {
+		who, p := g.check(secret, role, request)
+		if who != nil && who.grant != nil {
+			p = g.checkScope(who.grant, r, pattern)
+		}
+		return who, p
+	}
+	who, p = check()
 	if p != nil && p.Code == sup.CodeNotAServer && pattern == metricsPattern {
 		return nil, valid, g.authorizeAtServer(r.Context(), secret)
 	}
 	return who, func() *sup.Problem {
-		_, p := g.check(secret, role, request)
+		_, p := check()
 		return p
 	}, p
 }
@@ -66,14 +73,14 @@ func (g *gate) awaitTokens(ctx context.Context, secret, pattern string) (p *sup.
 
 // check returns the token with the given secret, and a problem unless it has the needed role. It returns
 // nil, nil if authentication is disabled.
-func (g *gate) check(secret string, needs Role, request string) (who *Token, p *sup.Problem) {
+func (g *gate) check(secret string, needs Role, request string) (who *caller, p *sup.Problem) {
 	switch {
 	case g.stored():
 		t, p := g.authority.Authenticate(secret)
 		if p != nil {
 			return nil, p
 		}
-		who = &Token{Name: t.Name, Role: t.Role}
+		who = &caller{Name: t.Name, Role: t.Role, grant: t.Grant}
 	case g.tokens.open:
 		return nil, nil
 	default:

@@ -27,6 +27,8 @@ package admin
 //     metadata needs, and list it in TestEveryNodeEnforcesRouteAuthorization (admin/authz_test.go).
 //     Every change and every operation for admins is audited; give a read that exports data "audited:
 //     auditAlways".
+//     Give the operation a class in admin/classes.go, which says how a token that is limited to apps
+//     may use it.
 //  5. Give each text field that viewers can read the tag output (package internal/api/redact), which
 //     says whether it can quote a program or its arguments.
 //  6. Add a request to admin/testdata/forwarding.txt. The integration tier fails until you do.

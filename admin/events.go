@@ -23,7 +23,7 @@ type listEvents struct {
 }
 
 type eventList struct {
-	Events []sup.Event `json:"events" doc:"In order, and without gaps unless path is set."`
+	Events []sup.Event `json:"events" doc:"In order, and without gaps unless path is set or the token is limited to apps."`
 	Next   uint64      `json:"next" doc:"Pass as since to get the next page."`
 	LastID uint64      `json:"last_id" doc:"ID of the newest event."`
 }
@@ -51,10 +51,10 @@ func (a *api) eventRoutes() {
 			return nil, err
 		}
 		list := eventList{Events: []sup.Event{}, Next: in.Since, LastID: ans.LastEvent}
+		choose := a.eventChooser(ctx, in.Path)
 		for _, e := range ans.Events {
 			list.Next = e.ID
-			if eventpath.Matches(e, in.Path) {
-				e.Time = e.Time.UTC()
+			if e, ok := choose(e); ok {
 				list.Events = append(list.Events, e)
 			}
 		}
@@ -62,6 +62,22 @@ func (a *api) eventRoutes() {
 	})
 	a.huma.OpenAPI().Paths["/v1/events"].Get.Responses["200"].Content["text/event-stream"] = &huma.MediaType{
 		Schema: &huma.Schema{Type: huma.TypeString},
+	}
+}
+
+// An eventChooser returns an event as a client gets it, or false if the client does not get it.
+type eventChooser func(sup.Event) (sup.Event, bool)
+
+func (a *api) eventChooser(ctx context.Context, path string) eventChooser {
+	grant := grantOf(ctx)
+	return func(e sup.Event) (_ sup.Event, ok bool) {
+		if grant != nil {
+			if e, ok = a.ownEvent(grant, e); !ok {
+				return e, false
+			}
+		}
+		e.Time = e.Time.UTC()
+		return e, eventpath.Matches(e, path)
 	}
 }
 

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/internal/api/backend"
-	"github.com/supnode/supnode/internal/api/eventpath"
 	"github.com/supnode/supnode/internal/api/httpserver"
 	"github.com/supnode/supnode/internal/api/reqctx"
 	"github.com/supnode/supnode/node"
@@ -154,7 +153,7 @@ func (a *api) stream(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	discreet := !a.hasRole(ctx, Operator)
-	path := r.URL.Query().Get("path")
+	choose := a.eventChooser(ctx, r.URL.Query().Get("path"))
 	beginStream(w)
 	out := eventStream{w: w, control: http.NewResponseController(w), writeTimeout: a.followers.writeTimeout}
 	if gap != nil {
@@ -167,7 +166,7 @@ func (a *api) stream(w http.ResponseWriter, r *http.Request) {
 		if n := len(ans.Events); n > 0 {
 			q.Since = ans.Events[n-1].ID
 		}
-		if err = out.write(ans.Events, path); err != nil {
+		if err = out.write(ans.Events, choose); err != nil {
 			break
 		}
 		q.Wait = a.followers.heartbeat
@@ -258,18 +257,18 @@ func (s *eventStream) writeGap(gap *sup.Problem) error {
 	return s.flush()
 }
 
-// write sends the events that concern path, or a heartbeat if there are no events. The ID of the last one is
+// write sends the chosen events, or a heartbeat if there are no events. The ID of the last one is
 // always sent, so that a quiet stream does not resume at an event that has long been compacted.
-func (s *eventStream) write(events []sup.Event, path string) error {
+func (s *eventStream) write(events []sup.Event, choose eventChooser) error {
 	s.page.Reset()
 	for i, e := range events {
-		if !eventpath.Matches(e, path) {
+		e, ok := choose(e)
+		if !ok {
 			if i == len(events)-1 {
-				fmt.Fprintf(&s.page, "id: %d\n: heartbeat\n\n", e.ID)
+				fmt.Fprintf(&s.page, "id: %d\n: heartbeat\n\n", events[i].ID)
 			}
 			continue
 		}
-		e.Time = e.Time.UTC()
 		b, err := json.Marshal(e)
 		if err != nil {
 			return fmt.Errorf("write event %d: %w", e.ID, err)

@@ -75,18 +75,6 @@ func startWithAPIs(t *testing.T) (*testcluster.Cluster, map[sup.NodeName]*testAP
 	return c, apis
 }
 
-func headersFor(pattern, body string) []string {
-	switch {
-	case strings.HasSuffix(pattern, "/connect"):
-		return []string{"Connection: Upgrade", "Upgrade: supnode-tunnel"}
-	case strings.HasSuffix(pattern, "/exec"):
-		return []string{"Connection: Upgrade", "Upgrade: supnode-console"}
-	case body != "" && !json.Valid([]byte(body)):
-		return []string{"Content-Type: application/octet-stream"}
-	}
-	return nil
-}
-
 // outcomeOf returns the code of a problem, or else the status.
 func outcomeOf(w *httptest.ResponseRecorder) string {
 	var p sup.Problem

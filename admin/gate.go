@@ -87,10 +87,15 @@ func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if to, ok := g.routes[pattern]; ok {
 		held := &reservation{of: &g.load}
 		defer held.release()
-		if p := cmp.Or(g.admit(out, r, to, held), badTimeout); p != nil {
+		p := cmp.Or(g.admit(out, r, to, held), badTimeout)
+		if p == nil {
+			p = g.checkLock(r, pattern)
+		}
+		if p != nil {
 			writeProblem(out, p)
 			return
 		}
+		r = withOwnKeys(r)
 		r = r.WithContext(context.WithValue(r.Context(), reservationKey{}, held))
 		if to.keyed {
 			r = r.WithContext(context.WithValue(r.Context(), killListKey{}, &out.kills))

@@ -20,6 +20,7 @@ import (
 // rather than ignored: ?limt=10 would list everything.
 type route struct {
 	role     Role
+	class    class
 	action   string // the OperationID
 	audit    auditPolicy
 	response reflect.Type

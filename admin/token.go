@@ -40,6 +40,21 @@ type Token struct {
 	Digest [sha256.Size]byte
 }
 
+// caller is the token of a request.
+type caller struct {
+	Name  string
+	Role  Role        // grants nothing if grant is set
+	grant *auth.Grant // set if the token is limited to apps
+}
+
+// roleInApps returns the role that the token has wherever it applies.
+func (c *caller) roleInApps() Role {
+	if c.grant != nil {
+		return c.grant.Role
+	}
+	return c.Role
+}
+
 // NewToken returns the Token for the secret text.
 func NewToken(name string, role Role, text string) Token {
 	return Token{Name: name, Role: role, Digest: sha256.Sum256([]byte(text))}
@@ -80,7 +95,7 @@ func (t *Tokens) list() (all []auth.Token) {
 }
 
 // authenticate looks a token up by its digest, so its timing reveals nothing about a token.
-func (t *Tokens) authenticate(secret string) (*Token, *sup.Problem) {
+func (t *Tokens) authenticate(secret string) (*caller, *sup.Problem) {
 	if secret == "" {
 		return nil, &sup.Problem{Code: sup.CodeUnauthorized, Detail: "missing header Authorization: Bearer TOKEN"}
 	}
@@ -88,5 +103,5 @@ func (t *Tokens) authenticate(secret string) (*Token, *sup.Problem) {
 	if !known {
 		return nil, &sup.Problem{Code: sup.CodeUnauthorized, Detail: "unknown token"}
 	}
-	return &token, nil
+	return &caller{Name: token.Name, Role: token.Role}, nil
 }

@@ -18,6 +18,9 @@ var _ = addFeature(combinedFeature{
 		}
 		if g.oneIn(2) {
 			c.Create, c.TTL = new(token()), oneOf[int64](g, 0, 1e9)
+			if g.s.Version() >= 13 && g.s.index%2 == 0 {
+				c.Create.Role, c.Create.Scope = "limited", `{"role":"viewer","scope":{"apps":["shop"]}}`
+			}
 		} else if g.oneIn(2) {
 			c.Revoke = token().Name
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/supnode/supnode/node/internal/actors/courier"
 	"github.com/supnode/supnode/node/internal/actors/delivery"
 	"github.com/supnode/supnode/node/internal/request"
+	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -223,7 +224,7 @@ func (n adapter) Once(
 		"retry with the same Idempotency-Key, and if this error persists, check the cluster's state"}
 	var uncertain atomic.Pointer[sup.Problem]
 	reply, err := n.deliveries.Once(ctx, delivery.Message{Value: request}, key, func(detached context.Context) (json.RawMessage, error) {
-		reply, err := run(reqctx.WithRequester(detached, reqctx.Requester(ctx)))
+		reply, err := run(rpc.SameClient(reqctx.WithRequester(detached, reqctx.Requester(ctx)), ctx))
 		if p, ok := errors.AsType[*sup.Problem](err); ok && p.MayCommit {
 			uncertain.Store(p)
 			return nil, unknown // no_leader would release the key, and a retry could run twice

@@ -89,7 +89,7 @@ func (n *Node) CancelBackups(ctx context.Context, id string) ([]sup.BackupTask, 
 func (n *Node) newBackups() *backup.Service {
 	dir, _ := filepath.Abs(filepath.Join(n.cfg.DataDir, "restic")) // the node has opened data_dir
 	return backup.New(n.host, backup.Config{
-		Dir: dir, Volumes: n.volumes, Decrypt: n.secrets.Value, OpenBundle: n.bundles.Open,
+		Dir: dir, Volumes: n.volumes, Decrypt: n.secrets.Value, OpenBundle: n.bundles.Open, GrantOf: n.access.GrantOf,
 		Commands: func() volumes.Commands {
 			if r := n.commands.Runner(); r != nil {
 				return r

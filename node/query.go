@@ -36,7 +36,7 @@ func (s *server) query(state *fsm.State, q backend.Query, leader sup.NodeName) (
 	}
 	switch q.Kind {
 	case backend.QuerySupervisors:
-		a.Supervisors, a.Next, err = supervisorsPage(state, q.After)
+		a.Supervisors, a.Next, err = supervisorsPage(state, q.After, q.Lists)
 		for i, info := range a.Supervisors {
 			a.Supervisors[i] = s.node.uptime(info)
 		}
@@ -92,7 +92,7 @@ func (s *server) query(state *fsm.State, q backend.Query, leader sup.NodeName) (
 				(q.ReplicaOf == "" || c.ReplicaOf == q.ReplicaOf) && (!q.HasPort || c.Port != 0)
 		}
 		if q.Supervisor == "" {
-			a.Children, a.Next, err = allChildrenPage(state, q.After, limit, match)
+			a.Children, a.Next, err = allChildrenPage(state, q.After, limit, q.Lists, match)
 			return a, err
 		}
 		if _, err := strconv.ParseUint(q.After, 10, 64); q.After != "" && err != nil {

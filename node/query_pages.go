@@ -50,7 +50,7 @@ func replicasPage(s *fsm.State, q backend.Query, limit int, keep func(*sup.Child
 // allChildrenPage is childrenPage over all supervisors in creation order. Its cursor combines the
 // next child's supervisor with the preceding child.
 func allChildrenPage(
-	s *fsm.State, after string, limit int, keep func(*sup.ChildInfo) bool,
+	s *fsm.State, after string, limit int, lists func(sup.Name) bool, keep func(*sup.ChildInfo) bool,
 ) (infos []sup.ChildInfo, next string, err error) {
 	of, child, _ := strings.CutLast(after, "-")
 	from, before, err := supervisorCursor(of)
@@ -62,7 +62,7 @@ func allChildrenPage(
 		if v.Created != index {
 			index, given = v.Created, 0
 		}
-		if given++; v.Created < from || v.Created == from && given <= before {
+		if given++; v.Created < from || v.Created == from && given <= before || !lists(v.Name) {
 			continue
 		}
 		at := fmt.Sprintf("%d.%d", index, given-1)
@@ -104,7 +104,7 @@ func eventsPage(s *fsm.State, since uint64, limit int) (events []sup.Event, olde
 
 // supervisorsPage returns a page of supervisors in creation order. One log entry can create
 // several, so the cursor is a log index and an offset.
-func supervisorsPage(s *fsm.State, after string) (infos []sup.Info, next string, err error) {
+func supervisorsPage(s *fsm.State, after string, lists func(sup.Name) bool) (infos []sup.Info, next string, err error) {
 	from, skip, err := supervisorCursor(after)
 	if err != nil {
 		return nil, "", err
@@ -116,7 +116,7 @@ func supervisorsPage(s *fsm.State, after string) (infos []sup.Info, next string,
 			index, given = v.Created, 0
 		}
 		given++
-		if v.Created < from || v.Created == from && given <= skip {
+		if v.Created < from || v.Created == from && given <= skip || !lists(v.Name) {
 			continue
 		}
 		if size >= backend.MaxPageBytes {

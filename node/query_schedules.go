@@ -32,7 +32,7 @@ func (s *server) querySchedules(state *fsm.State, q backend.Query) (a backend.An
 			return cmp.Or(cmp.Compare(a.Supervisor, b.Supervisor), cmp.Compare(a.Child, b.Child))
 		}
 		for c := range state.Scheduled() {
-			if (k.Supervisor == "" || k.Supervisor == c.Key.Supervisor) && compare(c.Key, after) > 0 {
+			if (k.Supervisor == "" || k.Supervisor == c.Key.Supervisor) && q.Lists(c.Key.Supervisor) && compare(c.Key, after) > 0 {
 				page = append(page, c)
 			}
 		}

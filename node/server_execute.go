@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/auth"
 	"github.com/supnode/supnode/node/internal/admission"
 	"github.com/supnode/supnode/node/internal/consensus/election"
 	"github.com/supnode/supnode/node/internal/leader"
@@ -86,8 +87,9 @@ func (s *server) executeExclusively(ctx context.Context, req request.Envelope) (
 	}
 }
 
-// prepare completes a request and checks what Apply cannot, from the view of this server.
-func (s *server) prepare(ctx context.Context, r service.Request) (fsm.Command, *sup.Problem) {
+// prepare completes a request and checks what Apply cannot, from the view of this server. grant is nil
+// unless the client is limited to apps.
+func (s *server) prepare(ctx context.Context, r service.Request, grant *auth.Grant) (fsm.Command, *sup.Problem) {
 	for _, hooks := range s.node.hooks {
 		if hooks.Prepare == nil {
 			continue
@@ -96,8 +98,11 @@ func (s *server) prepare(ctx context.Context, r service.Request) (fsm.Command, *
 			return fsm.Command{}, p
 		}
 	}
-	verdict := s.admission().Admit(ctx, r.Command, admission.Submit)
-	return verdict.Command, verdict.Problem
+	verdict := s.admissionFor(grant).Admit(ctx, r.Command, admission.Submit)
+	if verdict.Problem != nil {
+		return verdict.Command, verdict.Problem
+	}
+	return s.checkProposal(grant, verdict.Command)
 }
 
 // isRetry reports whether the state has a record of a command's idempotency key.
@@ -111,6 +116,13 @@ func (s *server) Execute(ctx context.Context, req request.Envelope) (fsm.Outcome
 	lead := s.election.Leadership()
 	if lead == nil {
 		return fsm.Outcome{}, s.node.router.NotLeader()
+	}
+	grant, err := s.node.access.GrantOf(ctx)
+	if err != nil {
+		return fsm.Outcome{}, err
+	}
+	if p := s.checkRequest(grant, req.Command); p != nil {
+		return fsm.Outcome{}, s.confirmRefusal(ctx, lead, p)
 	}
 	if up := req.Command.Upgrade; up != nil {
 		req.Command.Upgrade = new(*up)
@@ -135,7 +147,7 @@ func (s *server) Execute(ctx context.Context, req request.Envelope) (fsm.Outcome
 			return *o, nil
 		}
 	}
-	prepared, p := s.prepare(ctx, r)
+	prepared, p := s.prepare(ctx, r, grant)
 	if err := ctx.Err(); err != nil { // an interrupted check has no verdict
 		return fsm.Outcome{}, err
 	}
@@ -143,10 +155,7 @@ func (s *server) Execute(ctx context.Context, req request.Envelope) (fsm.Outcome
 		if !r.Retry && s.isRetry(req.Command) { // an earlier attempt was applied meanwhile, and may have caused the refusal
 			return s.Execute(ctx, req)
 		}
-		if _, err := lead.Driver.ReadIndex(ctx); errors.Is(err, leader.ErrOver) { // its successor may accept the command
-			return fsm.Outcome{}, s.node.router.NotLeader()
-		}
-		return fsm.Outcome{}, p
+		return fsm.Outcome{}, s.confirmRefusal(ctx, lead, p)
 	}
 	req.Command = prepared
 	key := req.Command.Request.Key
@@ -188,6 +197,14 @@ func (s *server) Execute(ctx context.Context, req request.Envelope) (fsm.Outcome
 		return s.Execute(ctx, req)
 	}
 	return s.withOrphans(req.Command, *o), nil
+}
+
+// confirmRefusal returns p unless the leadership is over, because the next leader may accept the command.
+func (s *server) confirmRefusal(ctx context.Context, lead *election.Leadership, p *sup.Problem) error {
+	if _, err := lead.Driver.ReadIndex(ctx); errors.Is(err, leader.ErrOver) {
+		return s.node.router.NotLeader()
+	}
+	return p
 }
 
 // committed returns the reply to DoCommitted: the target of cmd. known is false if the ID of a new

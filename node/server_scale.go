@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/auth"
 	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
@@ -69,7 +70,7 @@ func resolveScale(_ context.Context, s service.Server, r *service.Request) *sup.
 }
 
 // previewScale answers a QueryChanges about a scale.
-func (s *server) previewScale(ctx context.Context, scale *fsm.Scale) (backend.Answer, error) {
+func (s *server) previewScale(ctx context.Context, scale *fsm.Scale, grant *auth.Grant) (backend.Answer, error) {
 	base, p := readScaleBase(s.replica.FSM.View, scale)
 	if p != nil {
 		return backend.Answer{}, p
@@ -78,7 +79,7 @@ func (s *server) previewScale(ctx context.Context, scale *fsm.Scale) (backend.An
 	if p != nil {
 		return backend.Answer{}, p
 	}
-	a, err := s.preview(ctx, backend.Query{Kind: backend.QueryChanges, PullImages: true}, apply)
+	a, err := s.preview(ctx, backend.Query{Kind: backend.QueryChanges, PullImages: true, Grant: grant}, apply)
 	// An apply would also retry and correct other children, which a scale leaves alone.
 	a.Changes = slices.DeleteFunc(a.Changes, func(ch sup.Change) bool {
 		holdsSet := strings.HasPrefix(scale.Set.String(), string(apply.Spec.Name.Sub(ch.Child))+"/")

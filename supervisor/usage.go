@@ -37,6 +37,9 @@ func (q UsageQuery) Matches(k Key) bool {
 	if q.Child != "" {
 		return k == Key{Supervisor: q.Supervisor, Child: q.Child}
 	}
+	if prefix, ok := strings.CutSuffix(string(q.Supervisor), "*"); ok { // for a token that is limited to such apps
+		return strings.HasPrefix(string(k.Supervisor), prefix)
+	}
 	if number, ok := strings.CutPrefix(k.String(), string(q.Supervisor)+"."); ok && strings.Trim(number, "0123456789") == "" {
 		return true // a replica of the set
 	}

@@ -25,16 +25,23 @@ import (
 // storedTokens returns the commands that manage the tokens that a cluster stores.
 func (c *command) storedTokens() []*cobra.Command {
 	var role, expires string
+	var scope auth.Scope
 	create := &cobra.Command{
 		Use: "create NAME --role ROLE", Short: "Create a token that the cluster stores", Args: session.Takes("NAME"),
-		Long:    "Print a new token. The cluster stores only its hash, so it cannot be shown again.",
-		Example: "  supnode token create ci --role operator --expires 90d",
+		Long: "Print a new token. The cluster stores only its hash, so it cannot be shown again.\n\n" +
+			"With --app, the token can use only those apps, what their manifests name, and the secrets APP.*.\n" +
+			"--secret, --host, --port and --name grant more. Each defaults to what the apps use now.",
+		Example: "  supnode token create shop-ci --role operator --app shop --expires 90d\n" +
+			"  supnode token create previews --role operator --app 'shop-pr-*' --host '*.preview.example.com' --data",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if role == "" {
 				return session.Usagef("--role is required: %s", session.OneOf(roles))
 			}
 			secret := generateToken()
-			body := map[string]string{"role": role, "sha256": auth.Hash(secret)}
+			body := map[string]any{"role": role, "sha256": auth.Hash(secret)}
+			if err := addScope(cmd, body, auth.Grant{Role: supervisor.Role(role), Scope: scope}); err != nil {
+				return err
+			}
 			if cmd.Flags().Changed("expires") {
 				lifetime, err := parseLifetime(expires)
 				if err != nil {
@@ -48,6 +55,7 @@ func (c *command) storedTokens() []*cobra.Command {
 	}
 	session.AddChoiceFlag(create, &role, "role", "", roleUsage, roles...)
 	create.Flags().StringVar(&expires, "expires", "", "`lifetime`, such as 12h or 90d (default: no expiry)")
+	addScopeFlags(create, &scope)
 	list := &cobra.Command{
 		Use: "list", Short: "List tokens, without their secrets", Args: session.Takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -84,7 +92,7 @@ func (c *command) storedTokens() []*cobra.Command {
 func (c *command) revokeToken(ctx context.Context, name string) error {
 	var before tokenList                         // afterwards, the caller may no longer have access
 	_ = c.Get(ctx, &before, nil, "v1", "tokens") // only the warning needs it
-	admins := slices.DeleteFunc(before.Tokens, func(t supervisor.TokenInfo) bool { return t.Role != supervisor.RoleAdmin || hasExpired(t) })
+	admins := slices.DeleteFunc(before.Tokens, func(t auth.ListedToken) bool { return t.Role != supervisor.RoleAdmin || hasExpired(t) })
 	err := c.changeTokens(ctx, http.MethodDelete, name, nil, fmt.Sprintf("token %s revoked", name), map[string]any{})
 	if err == nil && len(admins) == 1 && admins[0].Name == name {
 		fmt.Fprintln(c.Err,
@@ -93,7 +101,7 @@ func (c *command) revokeToken(ctx context.Context, name string) error {
 	return err
 }
 
-func hasExpired(t supervisor.TokenInfo) bool {
+func hasExpired(t auth.ListedToken) bool {
 	return t.ExpiresAt != nil && time.Now().After(*t.ExpiresAt)
 }
 
@@ -115,7 +123,7 @@ func parseLifetime(text string) (time.Duration, error) {
 func (c *command) changeTokens(ctx context.Context, method, name string, body any, line string, fields map[string]any) error {
 	r := httpclient.Request{Method: method, Path: []string{"v1", "tokens", name}}
 	if body != nil {
-		r.Body, _ = json.Marshal(body) // strings always encode
+		r.Body, _ = json.Marshal(body) // plain values always encode
 	}
 	answer, err := c.Do(ctx, r)
 	if err != nil {
@@ -124,6 +132,8 @@ func (c *command) changeTokens(ctx context.Context, method, name string, body an
 	var result struct {
 		Imported bool
 		Behind   []string
+		Scope    *auth.Scope
+		Reach    *auth.Reach
 	}
 	if err := errors.Join(answer.Into(&result), answer.Into(&fields)); err != nil {
 		return err
@@ -136,13 +146,20 @@ func (c *command) changeTokens(ctx context.Context, method, name string, body an
 		fmt.Fprintf(c.Err,
 			"supnode: warning: server %s has not confirmed the change; it uses the previous tokens until it reaches the leader\n", server)
 	}
+	if result.Scope != nil { // not on stdout, which scripts take for the token
+		printScope(c.Err, name, result.Scope, result.Reach)
+	}
 	return c.PrintResult(fields, line)
 }
 
-type tokenList struct{ Tokens []supervisor.TokenInfo }
+type tokenList struct{ Tokens []auth.ListedToken }
 
 func (c *command) printTokens(list tokenList) error {
 	rows := [][]string{{"NAME", "ROLE", "CREATED", "EXPIRES"}}
+	limited := slices.DeleteFunc(slices.Clone(list.Tokens), func(t auth.ListedToken) bool { return t.Scope == nil })
+	if len(limited) > 0 {
+		rows[0] = append(rows[0], "APPS")
+	}
 	for _, t := range list.Tokens {
 		created, expires := "in tokens_file", "never"
 		if t.CreatedAt != nil {
@@ -151,7 +168,18 @@ func (c *command) printTokens(list tokenList) error {
 		if t.ExpiresAt != nil {
 			expires = t.ExpiresAt.Format(time.RFC3339) + describe.When(hasExpired(t), " (expired)")
 		}
-		rows = append(rows, []string{t.Name, string(t.Role), created, expires})
+		apps := "(all)"
+		if t.Scope != nil {
+			apps = strings.Join(t.Scope.Apps, ",")
+		}
+		rows = append(rows, []string{t.Name, string(t.Role), created, expires, apps}[:len(rows[0])])
 	}
-	return session.Table(c.Out, rows)
+	if err := session.Table(c.Out, rows); err != nil {
+		return err
+	}
+	for _, t := range limited {
+		fmt.Fprintln(c.Out)
+		printScope(c.Out, t.Name, t.Scope, t.Reach)
+	}
+	return nil
 }

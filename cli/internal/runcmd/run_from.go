@@ -19,6 +19,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/cli/internal/upload"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/api/auth"
 	"github.com/supnode/supnode/internal/api/httpclient"
 	"github.com/supnode/supnode/internal/format/feature"
 	"github.com/supnode/supnode/supervisor"
@@ -80,7 +81,8 @@ func (c *command) runFrom(ctx context.Context, f *childFlags, streams jobStreams
 	j := job{Key: session.ChildKey(name, soleChild)}
 	var body []byte
 	// Named volumes and private networks belong to the child's supervisor.
-	if isPrivate(f) || slices.ContainsFunc(source.Mounts(), func(m supervisor.Mount) bool { return m.Volume != "" }) {
+	hasVolume := slices.ContainsFunc(source.Mounts(), func(m supervisor.Mount) bool { return m.Volume != "" })
+	if isPrivate(f) || hasVolume || c.isLimitedToApps(ctx) {
 		j = job{session.ChildKey(parent, name), true}
 		f.spec["id"], f.spec["restart"] = name, supervisor.Temporary
 		body, err = f.siblingSpec(command, streams.version)
@@ -109,9 +111,16 @@ func (c *command) runFrom(ctx context.Context, f *childFlags, streams jobStreams
 	return err
 }
 
+// isLimitedToApps reports whether the client's token has a scope, and so cannot start an app for a one-off command.
+func (c *command) isLimitedToApps(ctx context.Context) bool {
+	var me struct{ Scope *auth.Scope }
+	_ = c.Get(ctx, &me, nil, "v1", "me") // the start reports the same failure
+	return me.Scope != nil
+}
+
 func isPrivate(f *childFlags) bool {
 	var network supervisor.Network
-	return reencode(f.exec["network"], &network) == nil && network == supervisor.NetworkPrivate
+	return reencode(f.exec["network"], &network) == nil && network.IsPrivate()
 }
 
 // inheritSurroundings gives a one-off command the account of its source app, or the host's network if its source has that

@@ -16,6 +16,8 @@ type Token struct {
 	Name   string   `json:"name"`
 	Role   sup.Role `json:"role" enum:"viewer,operator,admin"`
 	SHA256 string   `json:"sha256" doc:"SHA-256 of the token, in lowercase hexadecimal."`
+	// Grant is set if the token is limited to apps. Role is then RoleLimited.
+	Grant *Grant `json:"-"`
 }
 
 // Hash returns the SHA256 of the token with the given secret.
@@ -41,9 +43,18 @@ type Authority interface {
 	// Authenticate looks up a stored token. On an agent, it fails with not_a_server.
 	Authenticate(secret string) (Token, *sup.Problem)
 	// List returns the stored tokens or, before the import, those in the leader's file.
-	List(context.Context) ([]sup.TokenInfo, error)
+	List(context.Context) ([]ListedToken, error)
 	// Announce waits briefly until the nodes know of the latest change. It returns the servers that do not.
 	Announce(context.Context) ([]sup.NodeName, error)
+
+	// The other methods serve requests with a limited token, which only servers accept.
+
+	// CheckUnlocked asks the leader whether the client of the context may change an app.
+	CheckUnlocked(ctx context.Context, app sup.Name) error
+	// Reach describes what a grant covers, according to this server's replica.
+	Reach(*Grant) Reach
+	// HasApp reports whether this server's replica has a running or stopped app.
+	HasApp(sup.Name) bool
 }
 
 // Learner is an Authority that may not know yet whether the cluster stores its tokens.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/auth"
 	"github.com/supnode/supnode/internal/api/redact"
 	"github.com/supnode/supnode/internal/format/feature"
 	"github.com/supnode/supnode/internal/manifest/warning"
@@ -96,7 +97,13 @@ type Query struct {
 	StateAt sup.Name `cbor:"1541,keyasint,omitempty" since:"12,optional"`
 	// Scale takes the place of Manifest in a QueryChanges that previews a scale.
 	Scale *fsm.Scale `json:"previewing a scale" cbor:"1570,keyasint,omitempty" since:"12"`
+
+	// Grant is set by the server that answers, if the client is limited to apps.
+	Grant *auth.Grant `json:"-" cbor:"-"`
 }
+
+// Lists reports whether the answer to q may list a supervisor, or its children.
+func (q *Query) Lists(name sup.Name) bool { return q.Grant == nil || q.Grant.Scope.HasApp(name) }
 
 // AlarmsQuery returns the query for the alarms and undelivered durable messages of a child, or for a page
 // of those of a supervisor if k.Child is empty.

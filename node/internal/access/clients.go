@@ -56,6 +56,9 @@ func (s *Service) authorizeVouch(ctx context.Context, from, _ sup.NodeName) erro
 	if client == nil || client.Token == "" || !client.Role.Known() || s.host.Server() == nil {
 		return fmt.Errorf("node %s is not a server, or the request has no token", s.host.Peers.Name)
 	}
+	if grant, _ := s.GrantOf(ctx); grant != nil { // a voucher has no scope
+		return grant.Refuse("is limited to apps, so no server vouches for it")
+	}
 	return s.host.AuthorizeStrictly(ctx, from, client.Role)
 }
 

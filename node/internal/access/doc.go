@@ -31,6 +31,11 @@
 // The agent's socket, /healthz and /readyz work as before. So does /metrics, for which the agent shows
 // the token to a server.
 //
+// # Limited tokens
+//
+// A token that is limited to apps is stored with a role that grants nothing, and a scope. A node accepts it only from
+// a server, whose gate has checked the operation. Package scopes has the rules for its commands and queries.
+//
 // # The audit log
 //
 // A node writes an audit line at the level info. It does so for every change, console, tunnel and

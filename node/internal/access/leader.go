@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/auth"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/request"
@@ -21,10 +22,13 @@ const surveyTimeout = 2 * time.Second
 // prepare checks the first change of the tokens, and adds the import if the cluster needs no explicit one.
 // A server that does not answer is no obstacle, because a token must be revocable while a server is down.
 func (s *Service) prepare(ctx context.Context, server service.Server, r *service.Request) *sup.Problem {
-	c := r.Command.ChangeTokens
-	if c == nil || r.Retry {
+	if r.Command.ChangeTokens == nil || r.Retry {
 		return nil
 	}
+	if p := s.prepareScope(server, r); p != nil {
+		return p
+	}
+	c := r.Command.ChangeTokens
 	var imported, adopts bool
 	server.View(func(state *fsm.State) { imported, adopts = state.Tokens() != nil, state.AdoptsTokens() })
 	explicit := len(c.Import) > 0
@@ -56,11 +60,11 @@ func (s *Service) prepare(ctx context.Context, server service.Server, r *service
 }
 
 // List implements auth.Authority.
-func (s *Service) List(ctx context.Context) ([]sup.TokenInfo, error) {
+func (s *Service) List(ctx context.Context) ([]auth.ListedToken, error) {
 	return s.list.Call(ctx, struct{}{})
 }
 
-func (s *Service) handleList(ctx context.Context, server service.Server, _ struct{}) (infos []sup.TokenInfo, err error) {
+func (s *Service) handleList(ctx context.Context, server service.Server, _ struct{}) (infos []auth.ListedToken, err error) {
 	if err := server.CatchUp(ctx); err != nil {
 		return nil, err
 	}
@@ -71,7 +75,13 @@ func (s *Service) handleList(ctx context.Context, server service.Server, _ struc
 		}
 	})
 	for _, t := range tokens {
-		infos = append(infos, sup.TokenInfo{Name: t.Name, Role: t.Role, CreatedAt: timeOf(t.Created), ExpiresAt: timeOf(t.Expires)})
+		info := auth.ListedToken{
+			TokenInfo: sup.TokenInfo{Name: t.Name, Role: t.Role, CreatedAt: timeOf(t.Created), ExpiresAt: timeOf(t.Expires)},
+		}
+		if grant, _ := grantOf(t); grant != nil { // an unusable one keeps the role limited
+			info.Role, info.Scope, info.Reach = grant.Role, &grant.Scope, new(s.Reach(grant))
+		}
+		infos = append(infos, info)
 	}
 	return infos, nil
 }

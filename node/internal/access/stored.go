@@ -50,22 +50,52 @@ func (s *Service) Authenticate(secret string) (auth.Token, *sup.Problem) {
 		return refuse(sup.CodeUnauthorized, "unknown token; this cluster stores its tokens, so admin.tokens_file has no effect")
 	}
 	t := now.Tokens.Content.Tokens[i]
-	if t.Expires != 0 && time.Now().UnixNano() >= t.Expires {
+	if hasExpired(t) {
 		return refuse(sup.CodeUnauthorized, "token %q expired on %s", t.Name, timeOf(t.Expires).Format(time.RFC3339))
 	}
-	return auth.Token{Name: t.Name, Role: t.Role, SHA256: hash}, nil
+	grant, err := grantOf(t)
+	switch {
+	case err != nil:
+		return refuse(sup.CodeForbidden, "%s", err)
+	case grant == nil:
+		return auth.Token{Name: t.Name, Role: t.Role, SHA256: hash}, nil
+	case s.insecure:
+		return refuse(sup.CodeForbidden, insecurePort, s.host.Peers.Name)
+	}
+	return auth.Token{Name: t.Name, Role: auth.RoleLimited, SHA256: hash, Grant: grant}, nil
 }
 
-// Check returns a problem unless a stored token has the needed role.
+// Check returns a problem unless a stored token has the needed role. A limited token has none.
 func (s *Service) Check(secret string, needs sup.Role) *sup.Problem {
 	t, p := s.Authenticate(secret)
-	if p == nil && !t.Role.Includes(needs) {
-		p = &sup.Problem{
-			Code: sup.CodeForbidden, Detail: fmt.Sprintf("this request requires the %s role; token %q has the %s role",
-				needs, t.Name, t.Role),
-		}
+	if p != nil {
+		return p
 	}
-	return p
+	if t.Grant != nil {
+		return t.Grant.Refuse("is limited to apps, so it works only at the API of a server")
+	}
+	return checkRole(t.Name, t.Role, needs)
+}
+
+// CheckAdmitted is like Check for a request that the gate of a server has admitted, which may have a limited token.
+func (s *Service) CheckAdmitted(secret string, needs sup.Role) *sup.Problem {
+	t, p := s.Authenticate(secret)
+	if p != nil {
+		return p
+	}
+	if t.Grant != nil {
+		return checkRole(t.Name, t.Grant.Ceiling(), needs)
+	}
+	return checkRole(t.Name, t.Role, needs)
+}
+
+func checkRole(token string, has, needs sup.Role) *sup.Problem {
+	if has.Includes(needs) {
+		return nil
+	}
+	return &sup.Problem{
+		Code: sup.CodeForbidden, Detail: fmt.Sprintf("this request requires the %s role; token %q has the %s role", needs, token, has),
+	}
 }
 
 // timeOf returns nil for zero.

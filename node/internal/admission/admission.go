@@ -17,6 +17,8 @@ type Checker struct {
 	View   func(func(*fsm.State))
 	// Stored is set for the preview of a rollback, whose manifest comes from the state.
 	Stored bool
+	// Hides, unless it is nil, selects the apps of which the client must learn nothing.
+	Hides func(app sup.Name) bool
 
 	Keys interface {
 		Lacks(id string) bool

@@ -35,7 +35,7 @@ func (r *candidate) checkOrigin(context.Context) (p *sup.Problem) {
 		if was, exists = predecessorOf(s, r.Spec.Name); exists {
 			why = was.mismatch(r.Spec.Name, requested)
 		} else if requested.NamedAfterDirectory && len(requested.Files) > 0 {
-			why = secondCheckout(s, r.Spec.Name, requested)
+			why = r.secondCheckout(s, r.Spec.Name, requested)
 		}
 	})
 	if recorded := was.originAfter(requested, r.Spec.Compose); recorded != nil || r.Spec.Origin != nil {
@@ -102,8 +102,11 @@ func isSameProject(recorded, requested sup.Origin) bool {
 }
 
 // secondCheckout explains why a new project would be a second copy of one that has another directory's name, or returns "".
-func secondCheckout(s *fsm.State, app sup.Name, requested sup.Origin) string {
+func (c *Checker) secondCheckout(s *fsm.State, app sup.Name, requested sup.Origin) string {
 	for other, recorded := range s.Origins() {
+		if c.Hides != nil && c.Hides(other) {
+			continue
+		}
 		// Release 0.13 has recorded no files.
 		sameFiles := len(recorded.Files) == 0 || slices.Equal(slices.Sorted(slices.Values(recorded.Files)), slices.Sorted(slices.Values(requested.Files)))
 		if recorded.NamedAfterDirectory && sameFiles && isSameProject(*recorded, requested) {

@@ -87,6 +87,8 @@ func (p Program) volumes(allow Allow, bundle, files string) (mounts []string, er
 			real, err := filepath.EvalSymlinks(dir)
 			return dir != "" && err == nil && strings.HasPrefix(source+"/", real+"/")
 		}
+		// A token that is limited to apps may mount what it has uploaded, so a link must not turn that into a host path.
+		beginsIn := func(dir string) bool { return dir != "" && strings.HasPrefix(given, dir) }
 		switch {
 		case errors.Is(err, os.ErrNotExist) && len(allow) == 0 && !readsTimeZone(volume):
 			return nil,
@@ -98,6 +100,8 @@ func (p Program) volumes(allow Allow, bundle, files string) (mounts []string, er
 			return nil, fmt.Errorf("volume %s: %w", given, err)
 		case strings.Contains(source, ":"):
 			return nil, fmt.Errorf("volume %s is %s, but Podman cannot mount a path with a colon", given, source)
+		case (beginsIn(bundle) || beginsIn(files)) && !inside(bundle) && !inside(files):
+			return nil, fmt.Errorf("volume %s leads out of the command's bundle and files; mount the host path itself", given)
 		case inside(bundle) && !p.Writable: // other commands share the bundle, so the mount becomes read-only
 			target, _, _ = strings.Cut(target, ":")
 			target += ":ro"

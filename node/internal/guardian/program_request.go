@@ -8,6 +8,7 @@ import (
 
 	"github.com/supnode/supnode/internal/container/podman"
 	"github.com/supnode/supnode/node/internal/agent"
+	"github.com/supnode/supnode/node/internal/guardian/internal/account"
 	"github.com/supnode/supnode/node/internal/guardian/internal/wire"
 	"golang.org/x/sys/unix"
 )
@@ -26,6 +27,7 @@ func (p Program) prepare(c Config, spawn agent.Spawn) (request, probeSpawn wire.
 	request = wire.Spawn{
 		Session: spawn.Session, Keep: spawn.Keep, Key: spawn.Key, Inc: spawn.Inc, Args: append([]string{p.Command}, p.Args...),
 		Env: env, Dir: cmp.Or(p.Dir, "/"), Umask: p.Umask, StdinOpen: p.StdinOpen, User: (*wire.User)(who), Mounts: p.mounts(c, who),
+		NoNewPrivs: p.User == account.Auto, // a container of the app could leave a setuid program in a volume
 	}
 	if request.Path, err = p.resolveFor(request, c.Allow); err != nil {
 		return wire.Spawn{}, probeSpawn, err

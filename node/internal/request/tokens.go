@@ -35,12 +35,17 @@ func validateTokens(c *fsm.ChangeTokens) (errs []sup.FieldError) {
 			wrong("name", "invalid token name %.140q: expected 1 to %d bytes of printable text", t.Name, maxTokenName)
 		case t.Name == "." || t.Name == "..": // no URL could name it for a revocation
 			wrong("name", "a token cannot be named %q", t.Name)
-		case !t.Role.Known():
+		case t.Scope != "" && t.Role != auth.RoleLimited: // an earlier release would grant that role everywhere
+			wrong("role", "token %q has a scope, so its stored role must be %s", t.Name, auth.RoleLimited)
+		case t.Scope == "" && !t.Role.Known():
 			wrong("role", "token %q has the role %.40q: expected viewer, operator or admin", t.Name, t.Role)
 		case len(t.SHA256) != 64 || strings.Trim(t.SHA256, "0123456789abcdef") != "":
 			wrong("sha256", "the hash of token %q must have 64 lowercase hexadecimal digits", t.Name)
 		case t.SHA256 == auth.Hash(""): // the result of an unset variable
 			wrong("sha256", "token %q has the hash of an empty string", t.Name)
+		}
+		if _, err := auth.ParseGrant(t.Scope); t.Scope != "" && err != nil {
+			wrong("scope", "%s", err)
 		}
 		if len(errs) > 0 {
 			break

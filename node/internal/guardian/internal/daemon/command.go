@@ -24,6 +24,7 @@ type command struct {
 	key     sup.Key
 	inc     sup.Incarnation
 	mark    mark.Command
+	thread  int // the index of the forkThread that has forked it
 	state   commandState
 	status  uint32        // wait status of the main process
 	start   uint64        // clock ticks since boot, no later than its true start
@@ -106,7 +107,7 @@ func (w *reaper) spawn(s *wire.Spawn, fds []int) {
 	var pid int
 	notify, err := w.openNotifySocket(s)
 	if err == nil {
-		err = w.threads[threadOf(m)].runWithFiles(fds, func(fds []int) (err error) {
+		err = w.threads[threadOf(m, s)].runWithFiles(fds, func(fds []int) (err error) {
 			m.Inherit()
 			pid, err = w.fork(s, fds)
 			return err
@@ -125,7 +126,7 @@ func (w *reaper) spawn(s *wire.Spawn, fds []int) {
 		return
 	}
 	c := &command{id: s.ID, pid: pid, key: s.Key, inc: s.Inc, mark: m, start: start, of: of, notify: notify, guests: map[*command]bool{}}
-	c.keep = s.Keep || probesKeep
+	c.keep, c.thread = s.Keep || probesKeep, threadOf(m, s)
 	w.sparing = w.sparing || c.keep
 	if notify != nil {
 		w.notifiers[notify.fd] = c

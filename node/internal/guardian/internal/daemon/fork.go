@@ -52,6 +52,11 @@ func (w *reaper) fork(s *wire.Spawn, fds []int) (pid int, err error) {
 			}
 		}
 	}
+	if s.NoNewPrivs { // see threadOf
+		if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
+			return 0, os.NewSyscallError("set no_new_privs", err)
+		}
+	}
 	restore, err := w.enterMounts(s)
 	defer restore()
 	if err != nil {

@@ -13,8 +13,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ForkThreads is the number of threads that commands are spread over.
-const ForkThreads = 16
+// ForkThreads is the number of threads that commands are spread over. A thread cannot undo no_new_privs, so the
+// commands that need it have threads of their own, which come last.
+const (
+	ForkThreads                   = plainThreads + confinedThreads
+	plainThreads, confinedThreads = 16, 4
+)
 
 // forkThread is a thread that only forks commands. The kernel keeps one list of children per thread.
 // Orphans join the main thread's list, and a sibling created with CLONE_PARENT joins its creator's.
@@ -94,4 +98,9 @@ func (t *forkThread) runWithFiles(fds []int, job func(fds []int) error) (err err
 }
 
 // threadOf returns the index of the thread that forks a command and its probes.
-func threadOf(m mark.Command) int { return int(m / 2 % ForkThreads) }
+func threadOf(m mark.Command, s *wire.Spawn) int {
+	if s.NoNewPrivs {
+		return plainThreads + int(m/2%confinedThreads)
+	}
+	return int(m / 2 % plainThreads)
+}

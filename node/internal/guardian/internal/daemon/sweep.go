@@ -160,7 +160,7 @@ func (w *reaper) sweep() {
 func (w *reaper) sweepCandidates() ([]int, error) {
 	var affected [ForkThreads]bool
 	for c := range w.ending {
-		affected[threadOf(c.mark)] = true
+		affected[c.thread] = true
 	}
 	children, err := w.orphans.List()
 	for i, t := range w.threads {

@@ -98,6 +98,9 @@ type Spawn struct {
 	Guest bool `cbor:"312,keyasint,omitempty" since:"5"`
 	// Mounts is set for a command that runs under the account of its app.
 	Mounts *Mounts `cbor:"1720,keyasint,omitempty" since:"13,optional"`
+	// NoNewPrivs keeps the command and its descendants from gaining privileges through setuid programs or file
+	// capabilities.
+	NoNewPrivs bool `json:"user: auto" cbor:"1730,keyasint,omitempty" since:"13"`
 }
 
 // Mounts is how a command's view of the files differs from the host's.
