@@ -26,7 +26,7 @@ var (
 	tutorial    = part{page: "start/tutorial.md", actions: "tutorial"}
 	recipes     = part{page: "guides/exec.md", from: "Deploy Go, Python, Node.js or nginx"}
 	fromCI      = part{page: "guides/ci.md", to: "Run staging beside production", actions: "ci"}
-	password    = part{page: "guides/https.md", from: "Add a password or other middleware", to: "Show a maintenance page", actions: "password"}
+	password    = part{page: "guides/https.md", from: "Put Caddy in front of an app", to: "Show a maintenance page", actions: "password"}
 	removal     = part{page: "operating/hosts.md", from: "Remove an app", actions: "remove"}
 	growth      = part{page: "operating/hosts.md", from: "Add hosts", to: "Change the address of a host", actions: "growth"}
 	outage      = part{page: "operating/outages.md", from: "Try an outage", to: "Shut down the whole cluster", actions: "outage"}
@@ -45,6 +45,8 @@ var scriptParts = map[string]part{
 	"forward":          {page: "guides/console.md", from: "Forward a port to your machine"},
 	"log-shipping":     {page: "guides/logs.md", from: "Ship logs to a collector"},
 	"maintenance-page": {page: "guides/https.md", from: "Show a maintenance page"},
+	"protection":       {page: "guides/https.md", from: "Add a password or other middleware"},
+	"wildcard":         {page: "guides/https.md", from: "Renew a wildcard certificate with lego"},
 	"publish":          {page: "guides/names.md", from: "Publish a port"},
 	"staging":          {page: "guides/ci.md", from: "Run staging beside production"},
 	"trees":            {page: "guides/placement.md", from: "Restart related children together"},

@@ -13,6 +13,7 @@
 //
 //   - Unknown host or path: 404, or a failed TLS handshake.
 //   - A .. segment, if a route of the host has a path: 400.
+//   - The app is stopped or in maintenance: 503, which does not count as a failure.
 //   - No replica accepts a connection for 10 s, and none is stopping: 503.
 //   - The response_timeout expires: 504.
 //   - A replica fails during a request: 502. A GET, HEAD or OPTIONS without a body or any response is
@@ -20,6 +21,20 @@
 //   - Headers above 64 KiB: 431.
 //   - A handshake or headers take 10 s, a body or response stalls for a minute, or a client is idle
 //     for two: The connection is closed.
+//
+// # Rules
+//
+// A request passes the ACME challenge, the redirects, allow, the maintenance notice and the password, in this order
+// (guard.go). Each replica comes with the rules of the table that lists it. If they are not those that the request has
+// passed, as after a wait for a replica, the request begins again. Open streams are judged anew by each table, but
+// not by a proxy that a restart in place has retired, which gets no tables.
+//
+// The headers of a response are edited in this order: the route's own, those that keep a guarded response out of shared
+// caches, the session's cookie, and those of compression. Compression is ours because gzhttp's defaults delay the
+// headers of event streams, ignore no-transform and keep strong ETags.
+//
+// Each node counts wrong passwords by itself, and treats a /64 of IPv6 as one client. A session lasts until the
+// browser closes, the secret changes or 30 days have passed.
 //
 // # Stopping a replica
 //

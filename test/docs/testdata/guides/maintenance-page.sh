@@ -1,21 +1,17 @@
 needs curl
-needs /usr/bin/caddy
 program /opt/shop/web
+ip address add 192.0.2.7/32 dev lo
 start_node 1 'routes: {http: ":80", https: ":443", acme: {directory: self-signed}}'
-example 'id: notice' > maintenance.yaml
-sed '/id: notice/,$d; s/publish: .*/route: shop.example.com/' maintenance.yaml > shop.yaml
-get() { curl -sSik --noproxy '*' --connect-to ::127.0.0.1: https://shop.example.com/cart; }
-pids() { supnode show shop/web.1 -o json | grep '"pid"'; }
-supnode apply shop.yaml
-await 'get | has web.'
-before=$(pids)
+get() { curl -sSik --noproxy '*' --connect-to ::127.0.0.1: "$@" https://shop.example.com/cart; }
+echo '{name: shop, children: [{id: web, command: /opt/shop/web, route: shop.example.com}]}' | supnode apply -
+await 'get | has web'
 
-shows 'apply maintenance.yaml'
-await 'get | has "back soon"'
-for _ in {1..20}; do get | has 429; done
-await 'curl -s 127.0.0.1:8000 | has web.'
-supnode status | has 'to shop/notice' | exits 1 grep -E 'critical|[1-9][0-9]* of [0-9]+ requests failed'
+shows 'maintenance on'
+for _ in {1..20}; do get | has 503 | has 'back at 14:00' > /dev/null; done
+get --interface 192.0.2.7 | has /cart
+supnode status | has 'in maintenance' | exits 1 grep -E 'critical|requests failed'
+shows 'maintenance off'
+get | has /cart
 
-shows 'apply shop.yaml'
-await 'get | has web.'
-test "$(pids)" = "$before"
+supnode stop shop
+await 'get | has 503 | has "not running"'

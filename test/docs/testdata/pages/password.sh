@@ -6,4 +6,5 @@ sed -i 's,^    container_port: 3000,&\n    command: python3\n    args: [-m\, htt
 block > disks/staging.log 2>&1
 staging() { command curl -si --cacert root.pem --resolve staging.example.com:443:10.0.0.1 "$@" https://staging.example.com; }
 await 'staging | has " 401"'
-await 'staging -u "guest:correct horse" | has " 200" | has max-age=31536000'
+await 'staging -u "guest:correct horse" | has " 200"'
+staging --request-target /webhooks/payment | has " 404" > /dev/null # the sample app's own answer
