@@ -66,15 +66,16 @@ type bench struct {
 var stages = map[string]func(*bench, context.Context) error{
 	"proxy": (*bench).proxyMemory, "open": (*bench).holdPublished, "haproxy": (*bench).compareWithHAProxy,
 	"saturate": (*bench).saturate, "routes": (*bench).routes, "sticky": (*bench).sticky, "idle": (*bench).idle,
+	"rules": (*bench).rules,
 }
 
 func run(ctx context.Context, binary string, names []string) error {
 	if len(names) == 0 {
-		names = []string{"proxy", "open", "haproxy", "saturate", "routes", "sticky", "idle"} // memory first, while the heaps are small
+		names = []string{"proxy", "open", "haproxy", "saturate", "routes", "sticky", "rules", "idle"} // memory first, while the heaps are small
 	}
 	for _, name := range names {
 		if stages[name] == nil {
-			return fmt.Errorf("unknown stage %q; choose from proxy, open, haproxy, saturate, routes, sticky and idle", name)
+			return fmt.Errorf("unknown stage %q; choose from proxy, open, haproxy, saturate, routes, sticky, rules and idle", name)
 		}
 	}
 	dir, err := os.MkdirTemp("", "supnode-bench-")

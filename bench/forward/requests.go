@@ -22,6 +22,7 @@ var getRoot = []byte("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
 type webClient struct {
 	net.Conn
 	request, buf []byte
+	end          []byte // of a response
 }
 
 // dialWeb returns a connection that has answered one request.
@@ -33,7 +34,7 @@ func dialWeb(scheme, addr string) (*webClient, error) {
 	if scheme == "https" {
 		conn = tls.Client(conn, &tls.Config{ServerName: "localhost", InsecureSkipVerify: true})
 	}
-	c := &webClient{conn, getRoot, make([]byte, 4096)}
+	c := &webClient{conn, getRoot, make([]byte, 4096), []byte(body[len(body)-1:])}
 	_ = c.SetDeadline(time.Now().Add(2 * time.Minute)) // it is open
 	if err := c.get(); err != nil {
 		c.Close()
@@ -44,7 +45,7 @@ func dialWeb(scheme, addr string) (*webClient, error) {
 
 func (c *webClient) get() error {
 	_, err := c.Write(c.request)
-	for size := 0; err == nil && (size == 0 || c.buf[size-1] != body[len(body)-1]); {
+	for size := 0; err == nil && !bytes.HasSuffix(c.buf[:size], c.end); {
 		var n int
 		n, err = c.Read(c.buf[size:])
 		size += n

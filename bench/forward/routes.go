@@ -33,6 +33,9 @@ http {
   %[3]s
 }`
 
+// nginxApp takes an address, the usual response, and the directory of the file page.html.
+const nginxApp = `server { listen %s; location / { return 200 %s; } location = /page.html { root %s; default_type text/html; } }`
+
 // The peers' configurations take the application's address, their own two ports, a certificate and a key.
 // Like a route, they reuse connections and set X-Forwarded-*. Caddy also writes an access log. That goes to its
 // default logger, because version 2.6 does not choose that of a site for a Host without a port.
@@ -61,6 +64,7 @@ const (
 }
 (app) {
   log
+  MIDDLEWARE
   reverse_proxy %s {
     transport http {
       keepalive_idle_conns_per_host 256
@@ -121,7 +125,7 @@ func (b *bench) routes(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	peers, err := b.startWebPeers(ctx, app, cert)
+	peers, err := b.startWebPeers(ctx, app, cert, "")
 	if err != nil {
 		return err
 	}
@@ -147,11 +151,15 @@ func (b *bench) routes(ctx context.Context) error {
 
 // storeCertificate creates the certificate that all proxies use, and stores it as the secret "web".
 func (b *bench) storeCertificate(ctx context.Context) (files rpc.TLSFiles, err error) {
-	ca, err := rpc.NewCA(b.Dir, 0)
+	dir, err := os.MkdirTemp(b.Dir, "web") // each stage has its own
 	if err != nil {
 		return files, err
 	}
-	if files, err = ca.IssueNode(b.Dir, "localhost", nil, 0); err != nil {
+	ca, err := rpc.NewCA(dir, 0)
+	if err != nil {
+		return files, err
+	}
+	if files, err = ca.IssueNode(dir, "localhost", nil, 0); err != nil {
 		return files, err
 	}
 	cert, errCert := os.ReadFile(files.Cert)
@@ -170,7 +178,7 @@ func (b *bench) applyRoute(ctx context.Context, app, scheme string) error {
 
 // routedChild returns the spec of an nginx that answers from memory, so that the application takes little of the CPU.
 func (b *bench) routedChild(id, app, route string) (string, error) {
-	file, server := filepath.Join(b.Dir, id+".conf"), fmt.Sprintf("server { listen %s; return 200 %s; }", app, body)
+	file, server := filepath.Join(b.Dir, id+".conf"), fmt.Sprintf(nginxApp, app, body, b.Dir)
 	nginx, err := exec.LookPath("nginx")
 	if err := errors.Join(err, os.WriteFile(file, fmt.Appendf(nil, nginxConfig, file, "1", server), 0o600)); err != nil {
 		return "", err
@@ -179,15 +187,16 @@ func (b *bench) routedChild(id, app, route string) (string, error) {
 		id, nginx, file, app, portOf(app), route), nil
 }
 
-// startWebPeers runs nginx and Caddy until ctx is done.
-func (b *bench) startWebPeers(ctx context.Context, app string, cert rpc.TLSFiles) (peers []contender, err error) {
+// startWebPeers runs nginx and Caddy until ctx is done. middleware is a directive for Caddy.
+func (b *bench) startWebPeers(ctx context.Context, app string, cert rpc.TLSFiles, middleware string) (peers []contender, err error) {
 	nginx, caddy := filepath.Join(b.Dir, "nginx.conf"), filepath.Join(b.Dir, "Caddyfile")
+	caddyConfig := strings.NewReplacer("ACCESS_LOG", caddy+".log", "MIDDLEWARE", middleware).Replace(caddyProxy)
 	for _, peer := range []struct {
 		name, file, config string
 		args               []string
 	}{
 		{"nginx", nginx, fmt.Sprintf(nginxConfig, nginx, "auto", nginxProxy), []string{"nginx", "-e", "stderr", "-c", nginx}},
-		{"Caddy", caddy, strings.Replace(caddyProxy, "ACCESS_LOG", caddy+".log", 1), []string{"caddy", "run", "--config", caddy}},
+		{"Caddy", caddy, caddyConfig, []string{"caddy", "run", "--config", caddy}},
 	} {
 		addrs := newWebAddrs()
 		config := fmt.Appendf(nil, peer.config, app, portOf(addrs["http"]), portOf(addrs["https"]), cert.Cert, cert.Key)

@@ -41,48 +41,66 @@ func (b *bench) sticky(ctx context.Context) error {
 	if err != nil || cookie == nil {
 		return errors.Join(errors.New("the sticky route has set no cookie"), err)
 	}
-	return withClients("http", addr, routeClients, func(clients []*webClient) error {
-		return b.compareRequests(clients, []*variant{
-			{name: "plain route", request: fmt.Appendf(nil, head, "localhost", "session=1")},
-			{name: "sticky route, with its cookie", request: fmt.Appendf(nil, head, "sticky.test", "session=1; "+string(cookie[1]))},
-			{name: "sticky route, without it", request: first},
-		})
+	route := b.firstNode()
+	return compareRequests("http", 0.95, []*variant{
+		{name: "plain route", proxy: route, request: fmt.Appendf(nil, head, "localhost", "session=1")},
+		{name: "sticky route, with its cookie", proxy: route, request: fmt.Appendf(nil, head, "sticky.test", "session=1; "+string(cookie[1]))},
+		{name: "sticky route, without it", proxy: route, request: first},
 	})
 }
 
-// variant is a request with its measurements.
+func (b *bench) firstNode() contender { return contender{addrs: b.web[0], pids: b.Node("n1").Proxies} }
+
+// variant is a request to a proxy, with its measurements.
 type variant struct {
 	name    string
+	proxy   contender
 	request []byte
+	end     []byte    // of the response, unless that is the end of body
 	rates   []float64 // of each round
 	count   int
 	cpu     time.Duration
 }
 
-// compareRequests prints the median ratio of each variant's rate to that of the first in the same round.
-func (b *bench) compareRequests(clients []*webClient, all []*variant) error {
-	pids, err := b.Node("n1").Proxies()
+func (v *variant) sample(clients []*webClient) error {
+	pids, err := v.proxy.pids()
 	if err != nil {
 		return err
+	}
+	before, errBefore := cpuTime(pids)
+	began := time.Now()
+	times, err := repeat(len(clients), stickyTime, func(i int) error { return clients[i].get() })
+	v.rates = append(v.rates, float64(len(times))/time.Since(began).Seconds())
+	after, errAfter := cpuTime(pids)
+	v.count, v.cpu = v.count+len(times), v.cpu+after-before
+	return errors.Join(errBefore, err, errAfter)
+}
+
+// compareRequests prints the median ratio of each variant's rate to that of the first in the same round.
+func compareRequests(scheme string, target float64, all []*variant) error {
+	clients := map[*variant][]*webClient{}
+	for _, v := range all {
+		for range routeClients {
+			c, err := dialWeb(scheme, v.proxy.addrs[scheme])
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			c.request, clients[v] = v.request, append(clients[v], c)
+			if v.end != nil {
+				c.end, c.buf = v.end, make([]byte, 2*pageBytes)
+			}
+		}
 	}
 	for round := range stickyRounds {
 		for i := range all {
 			v := all[(round+i)%len(all)]
-			before, errBefore := cpuTime(pids)
-			began := time.Now()
-			times, err := repeat(len(clients), stickyTime, func(i int) error {
-				clients[i].request = v.request
-				return clients[i].get()
-			})
-			v.rates = append(v.rates, float64(len(times))/time.Since(began).Seconds())
-			after, errAfter := cpuTime(pids)
-			if err := errors.Join(errBefore, err, errAfter); err != nil {
-				return err
+			if err := v.sample(clients[v]); err != nil {
+				return fmt.Errorf("%s: %w", v.name, err)
 			}
-			v.count, v.cpu = v.count+len(times), v.cpu+after-before
 		}
 	}
-	fmt.Printf("%-32s %10s %8s %9s (target: at least 0.95)\n", "", "requests/s", "CPU, µs", "of plain")
+	fmt.Printf("%-32s %10s %8s %9s (target: at least %.2f)\n", "", "requests/s", "CPU, µs", "of first", target)
 	for _, v := range all {
 		var ratios []float64
 		for round, rate := range v.rates {
