@@ -38,7 +38,7 @@ var translations = map[string][]translation{
 			note:  "it has no equivalent; a manifest has name and children at its top level",
 		},
 		{names: "volumes", note: `there are no named volumes; give a child with an image volumes: ["/srv/data:/data"]`},
-		{names: "networks", note: "each container has a private network, and reaches its siblings by name"},
+		{names: "networks", note: "a network needs no declaration; list its name in the networks of each container"},
 		{names: "secrets", note: "store a secret with `supnode secrets put NAME`, and give it to a child with secrets: {VARIABLE: NAME}"},
 		{names: "configs", note: "give a child its files with files: {app.conf: {from: ./app.conf}}"},
 		{names: "include extends", note: "use YAML anchors under a key that begins with x-, or pass several files to apply"},
@@ -110,11 +110,11 @@ var translations = map[string][]translation{
 			note:  "make it a child with restart: transient and ready: {exit: true}, and name that in after",
 		},
 		{
-			names: "networks network_mode",
+			names: "network_mode",
 			note:  "a container has a private network and reaches its siblings by name, unless it has network: host",
 		},
 		{
-			names: "dns extra_hosts",
+			names: "extra_hosts",
 			note:  "it has no equivalent; a container reaches its siblings by their IDs and aliases",
 		},
 		{
