@@ -23,6 +23,9 @@ var searchedFaults = []fault{
 	{"sent_call_frees_its_key", "node/internal/actors/courier/pending_call.go",
 		"if id <= l.sent {", "if id < l.sent {",
 		"TestRule_S41_CallThatEndsInTheQueueIsNeverWritten"},
+	{"entity_answers_before_its_commit", "actor/group.go",
+		"if !g.isOpen() && g.failure == nil {", "if g.failure == nil {",
+		"actor/entity/TestNothingLeavesBeforeItsCommit"},
 }
 
 // searchedScenarios concentrates the search for a rare fault on one scenario. About 1 % of that scenario's
