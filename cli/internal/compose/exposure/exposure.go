@@ -16,7 +16,6 @@ import (
 	"github.com/supnode/supnode/cli/internal/compose/proxylabels"
 	"github.com/supnode/supnode/cli/internal/eventline"
 	"github.com/supnode/supnode/cli/internal/session"
-	"github.com/supnode/supnode/cli/internal/shell"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -42,9 +41,7 @@ func Confirm(ctx context.Context, s *session.Session, project supervisor.Name, r
 	var sites, flags []string
 	for _, service := range slices.Sorted(maps.Keys(routes)) {
 		sites = append(sites, service+" at "+routes[service].Hosts[0])
-		for _, arg := range routes[service].Args(service) {
-			flags = append(flags, shell.Quote(arg))
-		}
+		flags = append(flags, routes[service].Args(service)...) // valid IDs and hosts need no quotes
 	}
 	notice := eventline.Printable(fmt.Sprintf("%s would serve %s to everyone; a password or allowlist in the proxy's own files "+
 		"does not apply", project, strings.Join(sites, ", ")))
