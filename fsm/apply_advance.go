@@ -98,6 +98,7 @@ func (tx *txn) stepInOrder(sv *supervisor) {
 	if sv.record.isLooping() {
 		tx.endWaitsForLoop(sv)
 	}
+	tx.endRestartsBehindBlockedApply(sv)
 }
 
 // runQueued runs a request of any kind that can wait in the queue.

@@ -75,6 +75,22 @@ func (tx *txn) endWaitsForLoop(sv *supervisor) {
 	}
 }
 
+// endRestartsBehindBlockedApply fails the rolling restarts that are queued behind an apply which has failed because a
+// child has no node. Only another apply may ever end that one.
+func (tx *txn) endRestartsBehindBlockedApply(sv *supervisor) {
+	isRestart := func(q Queued) bool { return q.RollingRestart != nil }
+	if !tx.has(feature.LoopingGroups) || !sv.record.applying() || !slices.ContainsFunc(sv.record.Queue, isRestart) {
+		return
+	}
+	if blocked := tx.blockingChild(sv); blocked != nil {
+		p := &sup.Problem{Code: sup.CodeConflict, Supervisor: sv.record.Name, Child: blocked.Key.Child, Detail: fmt.Sprintf(
+			"cannot restart %s while its last apply waits for a node for %s; apply a correction or roll back", sv.record.Name, blocked.Key)}
+		for _, q := range tx.takeQueuedIf(sv, isRestart) {
+			tx.failRequest(sv, q, p)
+		}
+	}
+}
+
 // isDeployed reports whether the starting supervisor sv is part of a new app, or of a child that an apply starts.
 func (s *State) isDeployed(sv *supervisor) bool {
 	for _, c := s.parent(sv.record.Name); c != nil; _, c = s.parent(c.Key.Supervisor) {

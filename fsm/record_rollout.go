@@ -89,11 +89,15 @@ type Handover struct {
 	To    sup.ChildID `cbor:"2,keyasint"`
 }
 
-// Relocation records that an apply moves a single worker to another supervisor.
+// Relocation records that an apply moves a single worker or a replica set to another supervisor. The keys of a set are
+// those of one replica.
 type Relocation struct {
 	From sup.Key        `cbor:"1,keyasint"`
 	To   sup.Key        `cbor:"2,keyasint"`
 	Old  *sup.ChildSpec `cbor:"3,keyasint,omitempty"` // set if the worker is to return when the apply fails
+	// Others has the further replicas that return with Old.
+	Others []*sup.ChildSpec `cbor:"4,keyasint,omitempty"`
+	ToSet  sup.ChildID      `cbor:"5,keyasint,omitempty"` // the set of To, if the old or the new one has several replicas
 }
 
 // Turn is held by a child from its planned stop until its successor is available, fails or proves

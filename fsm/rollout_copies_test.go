@@ -184,6 +184,8 @@ func TestMovedChildNeverRunsTwice(t *testing.T) {
 			[]string{inSub(other, plain("cleanup", "a")),
 				plain("cache", "a") + ", {'id': 'sub', 'after': ['cache'], 'supervisor': {'children': [" + other + "]}}"},
 			"deploy 1 | finish | = cache=a sub/other=o | rollout succeeded"},
+		"a set returns too": {[]string{inSub(other, plain("w", "a", twice)), plain("w", "b", twice) + "," + inSub(other)},
+			"deploy 1 | until w.1 | initfailed app/w.1 no | initfailed app/w.2 no | finish | = sub/other=o sub/w.1=a sub/w.2=a"},
 		"it returns if its successor fails": {[]string{inSub(other, db), db + "," + inSub(other)},
 			"deploy 1 | until db | initfailed app/db no | finish | = sub/db=a sub/other=o | rollout failed"},
 	})

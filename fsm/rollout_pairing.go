@@ -57,9 +57,7 @@ func (tx *txn) pairChildren(sv *supervisor, parts map[sup.ChildID]Part) pairing 
 		case old.partner == nil && old.runs:
 			p.unpartnered[old.id] = true
 		case old.partner != nil && old.partner != old:
-			for i := range min(len(old.children), len(old.partner.children)) {
-				p.heirs[old.children[i]] = old.partner.children[i]
-			}
+			tx.assignHeirs(sv, old, p.heirs)
 		}
 	}
 	for _, u := range added {
@@ -68,6 +66,30 @@ func (tx *txn) pairChildren(sv *supervisor, parts map[sup.ChildID]Part) pairing 
 		}
 	}
 	return p
+}
+
+// assignHeirs pairs the children of a unit with those of its partner, in order. A child's fixed port goes to its own
+// heir, because the two must not remain side by side after a failure.
+func (s *State) assignHeirs(sv *supervisor, old *unit, heirs map[sup.ChildID]sup.ChildID) {
+	byPort, isTaken := map[int]sup.ChildID{}, map[sup.ChildID]bool{}
+	for _, id := range old.partner.children {
+		if port := sv.nextSpec(id).Port; port != 0 && s.has(feature.LastCopy) {
+			byPort[port] = id
+		}
+	}
+	var others []sup.ChildID
+	for _, id := range old.children {
+		if heir := byPort[sv.children.Get(id).Spec.Port]; heir != "" && !isTaken[heir] {
+			heirs[id], isTaken[heir] = heir, true
+		} else {
+			others = append(others, id)
+		}
+	}
+	for _, heir := range old.partner.children {
+		if len(others) > 0 && !isTaken[heir] {
+			heirs[others[0]], others = heir, others[1:]
+		}
+	}
 }
 
 // removedUnits groups the children that an apply removes in turns.

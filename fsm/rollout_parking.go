@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
@@ -58,7 +59,7 @@ func (tx *txn) undoUnpaired(sv *supervisor) bool {
 	if sv.record.Op.Undoing {
 		return false
 	}
-	undo := sv.unpairedToUndo()
+	undo := tx.unpairedToUndo(sv)
 	// A newer apply does not wait for a lost node, so the parked children cannot return. The new ones then stay.
 	if tx.has(feature.LastCopy) && slices.ContainsFunc(sv.record.Queue, Queued.isApply) && slices.ContainsFunc(undo, tx.unreachable) {
 		return false
@@ -78,7 +79,7 @@ func (tx *txn) undoUnpaired(sv *supervisor) bool {
 
 // unpairedToUndo returns the unpaired and hastened new children that must go before the parked ones return. Those
 // that a remaining child names in after stay.
-func (sv *supervisor) unpairedToUndo() (undo []*Child) {
+func (s *State) unpairedToUndo(sv *supervisor) (undo []*Child) {
 	op := sv.record.Op
 	returns := func(c *Child) bool { return c.Parked == parkedRunning }
 	if len(op.Unpaired)+len(op.Hastened) == 0 || !slices.ContainsFunc(sv.parkedChildren(), returns) {
@@ -86,7 +87,7 @@ func (sv *supervisor) unpairedToUndo() (undo []*Child) {
 	}
 	goes := map[sup.ChildID]bool{}
 	for _, id := range op.Unpaired {
-		goes[id] = true
+		goes[id] = !s.hasTakenOver(sv, id)
 	}
 	added := map[sup.ChildID]bool{}
 	for _, id := range addedChildren(op.Changes) {
@@ -117,6 +118,19 @@ func (sv *supervisor) unpairedToUndo() (undo []*Child) {
 	return undo
 }
 
+// hasTakenOver reports whether all replicas of a new set serve behind a route or published port. The apply has then
+// failed for another child, and their removal would take the service down.
+func (s *State) hasTakenOver(sv *supervisor, set sup.ChildID) bool {
+	members := sv.replicas.members[set]
+	for id := range members { // any order: all must pass
+		if c := sv.children.Get(id); !s.isCopy(c) || !s.serves(c) {
+			return false
+		}
+	}
+	p := sv.record.Op.Problem
+	return len(members) > 1 && p != nil && !strings.HasPrefix(string(p.Child), string(set)+".")
+}
+
 // hasOldCopy reports whether a worker that the apply was to remove still runs as a copy of a service. The hastened
 // copies have then not taken over, and can go without a gap.
 func (sv *supervisor) hasOldCopy(svc service) bool {
@@ -133,7 +147,7 @@ func (tx *txn) returnParked(sv *supervisor, stopping bool) {
 		return
 	}
 	tx.withdrawEarlySets(sv)
-	undoIsUnfinished := len(sv.unpairedToUndo()) > 0 // a stop or a newer apply does not wait for it
+	undoIsUnfinished := len(tx.unpairedToUndo(sv)) > 0 // a stop or a newer apply does not wait for it
 	for _, c := range sv.parkedChildren() {
 		claims := claimsOf(sv.record.Name, c.Spec)
 		isHandedOver := slices.ContainsFunc(sv.record.Op.Handovers, func(h Handover) bool {

@@ -37,7 +37,73 @@ func (s *State) findRelocations(sv *supervisor) (relocations []Relocation) {
 			relocations = append(relocations, r)
 		}
 	}
+	return append(relocations, s.findRelocatedSets(sv)...)
+}
+
+// findRelocatedSets returns the sets that the apply moves out of a sub-supervisor, and may stop as a whole. Unlike those
+// of sv itself, they are not parked, so they need a relocation to return after a failure.
+func (s *State) findRelocatedSets(sv *supervisor) (relocations []Relocation) {
+	n, next := sv.record.Name, sv.record.Op.Next
+	current, declared := s.currentWorkers(sv), manifestWorkers(n, next)
+	removed, added := setsMissingIn(current, declared), setsMissingIn(declared, current)
+	pairUnits(removed, added, func(u *unit) []string { return []string{string(u.id)} }, onlyMatch)
+	for _, old := range removed {
+		from := s.Child(old.first.key)
+		if old.partner == nil || len(old.children) == 1 && len(old.partner.children) == 1 || from.Spec.IsJob() {
+			continue
+		}
+		source, to := branchOf(n, from.Key), old.partner.first.key
+		if from.Key.Supervisor == n || !sv.nextDeclares(source) || source == branchOf(n, to) || s.keepsCopy(from) {
+			continue
+		}
+		var running []*sup.ChildSpec
+		for _, id := range old.children {
+			if c := s.Child(sup.Key{Supervisor: from.Key.Supervisor, Child: id}); !c.isDown() {
+				running = append(running, s.specWithNames(c))
+			}
+		}
+		if len(running) > 0 {
+			r := Relocation{From: from.Key, To: to, ToSet: old.partner.first.spec.ReplicaOf, Old: running[0]}
+			r.Others = append(r.Others, running[1:]...)
+			relocations = append(relocations, r)
+		}
+	}
 	return relocations
+}
+
+// keepsCopy reports whether the apply must leave the service of c a proven copy throughout.
+func (s *State) keepsCopy(c *Child) bool {
+	if !s.isCopy(c) {
+		return false
+	}
+	declared, parallel, _ := s.declaredCopies(serviceOf(c))
+	return declared > parallel
+}
+
+// setsMissingIn returns a unit for each set or single worker that others lacks, except for per-node sets.
+func setsMissingIn(workers, others []keyedSpec) (units []*unit) {
+	isInOthers, byKey := map[sup.Key]bool{}, map[sup.Key]*unit{}
+	for _, w := range others {
+		isInOthers[w.manifestKey()] = true
+	}
+	for _, w := range workers {
+		k := w.manifestKey()
+		if isInOthers[k] || w.spec.PerNode {
+			continue
+		}
+		if byKey[k] == nil {
+			byKey[k] = &unit{id: k.Child, first: w}
+			units = append(units, byKey[k])
+		}
+		byKey[k].children = append(byKey[k].children, w.key.Child)
+	}
+	return units
+}
+
+// hasArrived reports whether the successor of a relocation, or another replica of its set, exists.
+func (s *State) hasArrived(r Relocation) bool {
+	home := s.supervisors.Get(r.To.Supervisor)
+	return s.Child(r.To) != nil || home != nil && r.ToSet != "" && len(home.replicas.members[r.ToSet]) > 0
 }
 
 // A keyedSpec is a child, or its declaration in a manifest.
@@ -164,7 +230,7 @@ func (sv *supervisor) waitsInCycle(from, to sup.ChildID) bool {
 // hasRelocated reports whether the parked child c is, or contains, a worker whose successor has stayed.
 func (s *State) hasRelocated(sv *supervisor, c *Child) bool {
 	return slices.ContainsFunc(sv.record.Op.Relocations, func(r Relocation) bool {
-		return branchOf(sv.record.Name, r.From) == c.Key.Child && s.Child(r.To) != nil
+		return branchOf(sv.record.Name, r.From) == c.Key.Child && s.hasArrived(r)
 	})
 }
 
@@ -173,13 +239,20 @@ func (s *State) hasRelocated(sv *supervisor, c *Child) bool {
 func (tx *txn) returnRelocated(sv *supervisor) {
 	for _, r := range sv.record.Op.Relocations {
 		home := tx.supervisors.Get(r.From.Supervisor)
-		if r.Old == nil || home == sv || !home.keepsRunning() || tx.Child(r.From) != nil || tx.Child(r.To) != nil {
+		if r.Old == nil || home == sv || !home.keepsRunning() || tx.hasArrived(r) {
+			continue
+		}
+		remains := func(spec *sup.ChildSpec) bool { return home.children.Get(spec.ID) != nil }
+		missing := slices.DeleteFunc(append([]*sup.ChildSpec{r.Old}, r.Others...), remains)
+		if len(missing) == 0 {
 			continue
 		}
 		// Its specs no longer list the worker, so the next apply has to compare its children.
 		for _, c := tx.parent(home.record.Name); c != nil; _, c = tx.parent(c.Key.Supervisor) {
 			tx.edit(tx.subtree(c)).Partial = true
 		}
-		tx.enqueue(home, Queued{StartChild: &StartChild{Supervisor: home.record.Name, Spec: r.Old}})
+		for _, spec := range missing {
+			tx.enqueue(home, Queued{StartChild: &StartChild{Supervisor: home.record.Name, Spec: spec}})
+		}
 	}
 }

@@ -109,6 +109,9 @@ func (w *specWalk) supervisor(rec *Supervisor, children iter.Seq[*Child]) {
 		w.visit(nextManifest, heldSpec{of: n, manifest: op.Next})
 		for _, r := range op.Relocations {
 			w.visit(revertSpecs, heldSpec{of: r.From.Supervisor, spec: r.Old})
+			for _, other := range r.Others {
+				w.visit(revertSpecs, heldSpec{of: r.From.Supervisor, spec: other})
+			}
 		}
 		for i := 0; i < len(op.Rest) && w.wants(unaddedSpecs); i++ {
 			w.visit(unaddedSpecs, heldSpec{of: n, spec: &op.Rest[i]})

@@ -70,7 +70,7 @@ func (limits *StartLimits) allowMigration(c *Child) {
 		if c.Spec.Route != nil && c.Swap != nil {
 			limits.Errors = sup.DefaultInitTimeout
 		}
-	case !limits.Proven && hasEntrance(c.Spec):
+	case (!limits.Proven || c.changedWhileStopped()) && hasEntrance(c.Spec):
 		limits.Listen, limits.Patience = listenTimeout, listenClientTimeout
 		if c.Spec.Route != nil {
 			limits.ReadyFrom = []int{c.Spec.Route.Port}
@@ -85,14 +85,16 @@ func (limits *StartLimits) allowMigration(c *Child) {
 func (s *State) mustListen(c *Child) bool { return c.Spec.Route != nil || len(s.AwaitedPorts(c)) > 0 }
 
 // AwaitedPorts returns the ports on which a child that an apply starts must listen, because they are published and
-// worked before the apply (S50b). 0 stands for its PORT.
+// worked before the apply, also behind a route (S50b).
+// 0 stands for its PORT.
 func (s *State) AwaitedPorts(c *Child) (ports []int) {
 	if len(c.Spec.Publish) == 0 || c.hasRunItsSpec() || c.Schedule != nil {
 		return nil
 	}
 	rec := s.Supervisor(TopLevel(c.Key.Supervisor))
 	for _, p := range c.Spec.Publish {
-		if rec != nil && rec.applying() && slices.Contains(rec.Op.Listening, p.Listen.Port()) {
+		wasRouted := c.Swap != nil && c.Swap.Old.Route != nil && c.Swap.Old.Route.Port == p.Port && s.has(feature.LastCopy)
+		if wasRouted || rec != nil && rec.applying() && slices.Contains(rec.Op.Listening, p.Listen.Port()) {
 			ports = append(ports, p.Port)
 		}
 	}
@@ -109,6 +111,11 @@ func (s *State) IsRevertible(c *Child) bool {
 
 // hasRunItsSpec is false during a child's first start and during its update.
 func (c *Child) hasRunItsSpec() bool { return c.Started() && c.Swap == nil }
+
+// changedWhileStopped reports whether c has got its spec from an apply that left it stopped, and has yet to run it.
+func (c *Child) changedWhileStopped() bool {
+	return c.LastExit != nil && c.LastExit.BeforeChange && !c.crashedLast()
+}
 
 // hasDefaultReadyLimit reports whether c is a command that must be ready within the general default.
 func (c *Child) hasDefaultReadyLimit() bool {

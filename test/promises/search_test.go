@@ -50,6 +50,15 @@ func shrink(s story, h harm) story {
 
 var numbers = regexp.MustCompile(`[0-9][0-9ms]*`)
 
+// TestStoriesThatOnceDidHarm plays the rarest findings of long searches.
+func TestStoriesThatOnceDidHarm(t *testing.T) {
+	for _, seed := range []uint64{404721, 406367, 408656, 419856, 429231, 440486, 442469, 444911} {
+		if h, _ := play(drawStory(seed), silent); h != nil {
+			t.Errorf("story %d breaks promise %s: %s", seed, h.promise, h.what)
+		}
+	}
+}
+
 func TestPromises(t *testing.T) {
 	counts, examples := map[harm]int{}, map[harm]map[string]string{}
 	var entries uint64
