@@ -29,6 +29,7 @@ var exemptGates = map[string]string{
 	"salvageTree:LastingState":            notInApply,
 	"limitedStarts:SafeDeploys":           notInApply,
 	"cancelRemedy:CancelledJobs":          notInApply,
+	"addDeployState:DerivedVersions":      notInApply,
 
 	"beginRun:RunRecords":          notInOlderLogs, // Entry.Agreed
 	"countAttempt:RunRecords:2":    notInOlderLogs, // Entry.Agreed
@@ -55,6 +56,7 @@ var exemptGates = map[string]string{
 	"migrate:VolumeDefaults:3":         "isStateful has the same gate",
 	"recordAttemptExit:RunRecords":     "countAttempt has the same gate, so there is no attempt to edit",
 	"StartLimits:PatientStarts":        "Apply calls it only behind the later gate ProtectedStarts",
+	"outlook:LastCopy":                 "only isCopy, which has the same gate, makes a child wait for a member of a group",
 	"subtreesToRoll:Rollouts":          "Apply uses the result only behind the same gate",
 
 	"countSupervisors:LastingState": "it takes 100,000 supervisors; TestStoppedTreesCountAsSupervisorsUntilTheirKeysAreDeleted fails without it",

@@ -3,11 +3,13 @@
 package fsm
 
 import (
+	"encoding/json"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/supnode/supnode/fsm/internal/ordered"
 	sup "github.com/supnode/supnode/supervisor"
@@ -22,6 +24,10 @@ var gateChecks = map[string]func(tb){
 	"completeDelivery:EvictedReplies":  checkOldestReplyIsKept,
 	"noRoomForMessage:EvictedReplies":  checkRepliesRefuseMessages,
 	"expireRequests:RetainedResults":   checkOldestKeyIsEvicted,
+	"executeOnce:AuditEvents":          checkRequestIsNotAudited,
+	"AwaitedPorts:LastCopy":            checkFormerlyRoutedPortIsNotAwaited,
+	"isOverdue:OverdueStarts":          checkStartThatListensIsNotOverdue,
+	"undoUnpaired:LastCopy":            checkUndoWaitsForALostNode,
 	"forgetNode:Volumes":               checkLostServerIsUnknown,
 	"leftOverOrphans:LastingState":     checkUpgradeRetainsAnAwaitedKey,
 	"portUser:SafeDeploys":             checkPortOfNextRunIsFree,
@@ -194,5 +200,72 @@ func checkCancellationIgnoresOmittedReplica(t tb) {
 	w.ask(Command{CancelRollout: &CancelRollout{Supervisor: "app"}})
 	if c := w.s.Child(key("app", "web.1")); c.Spec.Port != 9001 || c.Phase != Stopping {
 		t.Fatalf("version 11 has not begun to revert %s", compact(c))
+	}
+}
+
+func checkRequestIsNotAudited(t tb) {
+	w := newWorldOf(t, 1)
+	w.register("n1")
+	w.apply(Command{Request: &Request{Key: "k", Hash: []byte("h"), By: "me"}, Drain: &Drain{Node: "n1"}})
+	events, _, _ := w.s.Events(0, 100)
+	for _, e := range events {
+		if e.Type == sup.EventChangeRequested {
+			t.Fatalf("version 1 has emitted %+v", e)
+		}
+	}
+}
+
+// beginDeploy applies children in JSON, and lets the leader place them. No child reports.
+func beginDeploy(w *world, children string) {
+	var spec sup.Spec
+	if err := json.Unmarshal([]byte(`{"name": "app", "children": [`+children+`]}`), &spec); err != nil {
+		w.t.Fatalf("cannot parse %s: %v", children, err)
+	}
+	manifest, wrong := spec.Prepared()
+	if wrong != nil {
+		w.t.Fatalf("the manifest is invalid: %v", wrong)
+	}
+	w.ask(Command{ApplyManifest: &ApplyManifest{Spec: manifest}})
+}
+
+func checkFormerlyRoutedPortIsNotAwaited(t tb) {
+	w, web := newWorldOf(t, 12), key("app", "web")
+	w.register("n1")
+	beginDeploy(w, `{"id": "web", "command": "/v1", "route": "shop.test"}`)
+	w.settle()
+	beginDeploy(w, `{"id": "web", "command": "/v2", "publish": 80}`)
+	w.report(web, ReportEnded, sup.ExitShutdown, "")
+	if ports := w.s.AwaitedPorts(w.s.Child(web)); ports != nil {
+		t.Fatalf("version 12 awaits the ports %v", ports)
+	}
+}
+
+func checkStartThatListensIsNotOverdue(t tb) {
+	w, web := newWorldOf(t, 12), key("app", "web")
+	w.register("n1")
+	beginDeploy(w, `{"id": "web", "command": "/v1", "route": "shop.test"}`)
+	progress := &StartProgress{Elapsed: sup.Of(3 * time.Minute), Left: sup.Of(time.Hour)}
+	w.apply(Command{Report: &Report{Key: web, Inc: w.s.Child(web).Inc, Kind: ReportReadiness, Seq: 1, Start: progress}})
+	if w.s.isOverdue(w.s.Child(web)) {
+		t.Fatalf("version 12 takes a start for overdue that waits for no port")
+	}
+}
+
+func checkUndoWaitsForALostNode(t tb) {
+	const replacement = `{"id": "cache", "command": "/c", "volumes": ["data"], "selector": {"node": "n2"}},
+		{"id": "db", "command": "/db", "selector": {"node": "n1"}}`
+	w, db := newWorldOf(t, 12), key("app", "db")
+	w.register("n1")
+	w.register("n2")
+	beginDeploy(w, `{"id": "old", "command": "/old", "selector": {"node": "n1"}}`)
+	w.settle()
+	beginDeploy(w, replacement)
+	w.report(key("app", "old"), ReportEnded, sup.ExitShutdown, "")
+	w.report(db, ReportRunning, "", "")
+	w.apply(Command{NodeDown: &NodeDown{Node: "n2", Session: w.s.Node("n2").Session}})
+	beginDeploy(w, replacement)
+	w.apply(Command{Tick: &Tick{}})
+	if c := w.s.Child(db); c != nil && c.Phase == Running && w.s.Child(key("app", "old")) == nil {
+		t.Fatalf("version 12 has kept the new child %s, and dropped the parked one", compact(c))
 	}
 }
