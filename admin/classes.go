@@ -8,7 +8,7 @@ var classes = map[string]class{
 	"scale-set": ofApp, "list-revisions": ofApp, "export-manifest": ofApp, "get-wait": ofApp, "generate-secret": ofApp,
 	"count-children": ofApp, "list-children": ofApp, "start-child": ofApp, "get-child": ofApp, "terminate-child": ofApp,
 	"restart-child": ofApp, "stop-child": ofApp, "signal-child": ofApp, "activate-child": ofApp, "scrape-child": ofApp,
-	"exec-child": ofApp, "connect-child": ofApp,
+	"exec-child": ofApp, "connect-child": ofApp, "begin-maintenance": ofApp, "end-maintenance": ofApp,
 	"get-checkpoint": ofApp, "put-checkpoint": ofApp, "delete-checkpoint": ofApp, "list-alarms": ofApp, "cancel-alarm": ofApp,
 	"call-child": ofApp, "cast-to-child": ofApp, "call-key": ofApp, "cast-to-key": ofApp,
 	"get-schedule": ofApp, "run-schedule": ofApp, "pause-schedule": ofApp, "resume-schedule": ofApp, "reset-schedule": ofApp,
