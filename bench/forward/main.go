@@ -1,5 +1,6 @@
 // Command forward compares `supnode forward` and published ports with a chain of as many HAProxy
-// processes in TCP mode, compares routes with nginx and Caddy, and checks the limits of both. Its
+// processes in TCP mode, compares routes with nginx and Caddy, and checks the limits of both. The stage
+// rules measures a route with a password, and one that compresses. The
 // arguments select stages. See bench/README.md.
 package main
 

@@ -234,10 +234,8 @@ func (b balancer) RoundTrip(r *http.Request) (res *http.Response, err error) {
 	for {
 		// The successor of a draining replica starts only after it, so the wait continues until then.
 		draining := b.route().Draining
-		ctx, cancel := context.WithTimeout(r.Context(), replicaWait)
-		deadline, _ = ctx.Deadline()
-		failure := b.cluster.Try(ctx, b.x.Route, b.x.cookie.received, try)
-		cancel()
+		deadline = time.Now().Add(replicaWait)
+		failure := b.cluster.Try(r.Context(), deadline, b.x.Route, b.x.cookie.received, try)
 		if failure == nil {
 			return res, err
 		}

@@ -12,10 +12,9 @@ import (
 // emptyCluster has a route whose replica never arrives.
 type emptyCluster struct{ *rig }
 
-func (emptyCluster) Try(ctx context.Context, _, _ string, _ func(Replica) error) error {
-	<-ctx.Done()
-	time.Sleep(time.Millisecond) // a real clock never stops exactly at the deadline
-	return ctx.Err()
+func (emptyCluster) Try(_ context.Context, deadline time.Time, _, _ string, _ func(Replica) error) error {
+	time.Sleep(time.Until(deadline) + time.Millisecond) // a real clock never stops exactly at the deadline
+	return context.DeadlineExceeded
 }
 
 func TestRequestWaitsLongerForAReplacement(t *testing.T) {

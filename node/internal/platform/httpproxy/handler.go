@@ -94,9 +94,9 @@ type Cluster interface {
 	Begin(route string) (end func())
 	// Record receives the outcome of every request. It must not block or keep the outcome.
 	Record(*Outcome)
-	// Try offers replicas in turn until attempt returns nil or ctx is done. cookie is the value that the client
-	// has sent for a sticky route, or "".
-	Try(ctx context.Context, route, cookie string, attempt func(Replica) error) error
+	// Try offers replicas in turn until attempt returns nil, ctx is done or the deadline has passed. cookie is the value
+	// that the client has sent for a sticky route, or "".
+	Try(ctx context.Context, deadline time.Time, route, cookie string, attempt func(Replica) error) error
 }
 
 // Replica is an incarnation of a command.
@@ -136,10 +136,15 @@ func New(c Cluster) *Proxy {
 // quiet discards the messages of net/http, most of which any client can provoke.
 var quiet = log.New(io.Discard, "", 0)
 
-var challengePath = regexp.MustCompile(`^/\.well-known/acme-challenge/([A-Za-z0-9_-]+)$`)
+var tokenSyntax = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
 
 // maxToken bounds the token of a challenge.
 const maxToken = 256
+
+func challengeToken(path string) (token string, ok bool) {
+	token, ok = strings.CutPrefix(path, "/.well-known/acme-challenge/")
+	return token, ok && len(token) <= maxToken && tokenSyntax.MatchString(token)
+}
 
 // parentSegment finds a .. segment. Applications disagree on its meaning, so it could lead out of the
 // path of a route. Servlet containers ignore what follows a semicolon.
@@ -155,8 +160,10 @@ func keepEscapes(u *url.URL) {
 }
 
 func canonicalHost(host string) string {
-	if name, _, err := net.SplitHostPort(host); err == nil {
-		host = name
+	if strings.Contains(host, ":") { // or each request would allocate an error
+		if name, _, err := net.SplitHostPort(host); err == nil {
+			host = name
+		}
 	}
 	return strings.ToLower(strings.TrimSuffix(host, "."))
 }
@@ -180,9 +187,9 @@ func (p *Proxy) serveHTTP(w *exchange, r *http.Request) {
 		w.refuse(http.StatusNotFound, "no route has this host name")
 		return
 	}
-	if token := challengePath.FindStringSubmatch(r.URL.Path); token != nil && len(token[1]) <= maxToken && host.ACME && t.Thumbprint != "" {
+	if token, ok := challengeToken(r.URL.Path); ok && host.ACME && t.Thumbprint != "" {
 		w.Header().Set("Content-Type", "text/plain")
-		fmt.Fprint(w, token[1], ".", t.Thumbprint)
+		fmt.Fprint(w, token, ".", t.Thumbprint)
 		return
 	}
 	secure := r.TLS != nil || trusted && r.Header.Get("X-Forwarded-Proto") == "https"

@@ -54,7 +54,7 @@ func (r *rig) admit() func() {
 	return func() { r.room.Add(1) }
 }
 
-func (r *rig) Try(_ context.Context, route, _ string, attempt func(Replica) error) (err error) {
+func (r *rig) Try(_ context.Context, _ time.Time, route, _ string, attempt func(Replica) error) (err error) {
 	for _, addr := range r.replicas {
 		dial := func(ctx context.Context) (net.Conn, error) { return new(net.Dialer).DialContext(ctx, "tcp", addr) }
 		if err = attempt(Replica{ID: addr, Name: "web", Dial: dial, Cookie: addr, Rules: r.table.Routes[route].Guard.Rules}); err == nil {

@@ -28,7 +28,7 @@ var errNoReplica = errors.New("no replica is running")
 
 // connect retries until a replica accepts the connection or ctx is done. find may return nil.
 func (s *server) connect(ctx context.Context, find func(*table) *pool) (conn net.Conn, backend *fsm.Backend, err error) {
-	err = s.tryReplicas(ctx, find, "", func(p *pool, b *fsm.Backend, lastResort bool) (err error) {
+	err = s.tryReplicas(ctx, time.Time{}, find, "", func(p *pool, b *fsm.Backend, lastResort bool) (err error) {
 		backend = b
 		conn, err = s.dial(ctx, p, b, lastResort)
 		return err
@@ -36,12 +36,14 @@ func (s *server) connect(ctx context.Context, find func(*table) *pool) (conn net
 	return conn, backend, err
 }
 
-// tryReplicas offers replicas in turn until try returns nil or ctx is done. cookie is for a sticky route.
+// tryReplicas offers replicas in turn until try returns nil, ctx is done or the deadline has passed, unless that is zero.
+// It is not a part of ctx, whose timer would cost every request a few percent. cookie is for a sticky route.
 func (s *server) tryReplicas(
-	ctx context.Context, find func(*table) *pool, cookie string,
+	ctx context.Context, deadline time.Time, find func(*table) *pool, cookie string,
 	try func(p *pool, b *fsm.Backend, lastResort bool) error,
 ) error {
 	failure := errNoReplica
+	isOver := func() bool { return ctx.Err() != nil || !deadline.IsZero() && !time.Now().Before(deadline) }
 	for pause := MinRetry; ; pause = min(2*pause, MaxRetry) {
 		t := s.table.Load()
 		if p := find(t); p != nil {
@@ -58,10 +60,10 @@ func (s *server) tryReplicas(
 				if err == nil {
 					return nil
 				}
-				if ctx.Err() == nil || failure == errNoReplica { // a canceled attempt says less
+				if !isOver() || failure == errNoReplica { // a canceled attempt says less
 					failure = err
 				}
-				if ctx.Err() != nil {
+				if isOver() {
 					return failure
 				}
 				if problem, ok := errors.AsType[*sup.Problem](err); ok && problem.Code == sup.CodeNodeUnreachable {
@@ -70,9 +72,15 @@ func (s *server) tryReplicas(
 				}
 			}
 		}
+		var expired <-chan time.Time
+		if !deadline.IsZero() {
+			expired = time.After(time.Until(deadline))
+		}
 		select {
 		case <-t.outdated:
 		case <-time.After(pause):
+		case <-expired:
+			return failure
 		case <-ctx.Done():
 			return failure
 		case <-s.node.attached.Done(): // a retired proxy gets no more tables or dials, so the client must ask the next one

@@ -106,7 +106,11 @@ func (r *recorder) add(o *httpproxy.Outcome, cause string, owner sup.Name, line 
 		r.pending.Unlogged++
 	} else if len(line) > 0 {
 		r.logged += len(line)
-		r.pending.Log[owner] = append(r.pending.Log[owner], line...)
+		lines := r.pending.Log[owner]
+		if cap(lines)-len(lines) < len(line) {
+			lines = slices.Grow(lines, len(lines)) // append grows a large slice by a quarter, which copies it five times
+		}
+		r.pending.Log[owner] = append(lines, line...)
 	}
 }
 

@@ -194,8 +194,8 @@ func (r *router) Begin(route string) func() {
 	}
 }
 
-func (r *router) Try(ctx context.Context, route, cookie string, attempt func(httpproxy.Replica) error) error {
-	return r.tryReplicas(ctx, func(t *table) *pool {
+func (r *router) Try(ctx context.Context, deadline time.Time, route, cookie string, attempt func(httpproxy.Replica) error) error {
+	return r.tryReplicas(ctx, deadline, func(t *table) *pool {
 		return t.routes[route].pool
 	}, cookie, func(p *pool, b *fsm.Backend, lastResort bool) error {
 		dial := func(ctx context.Context) (net.Conn, error) {

@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
@@ -185,4 +186,15 @@ func TestCollectorAllowsAFixedAmountOfGarbage(t *testing.T) {
 			t.Errorf("gcPercent(%d) = %d, want %d", live, got, want)
 		}
 	}
+}
+
+func TestWaitForAReplicaEndsAtItsDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, began := &server{node: &dialer{attached: t.Context()}}, time.Now()
+		s.table.Store(&table{})
+		err := s.tryReplicas(t.Context(), began.Add(time.Second), func(*table) *pool { return nil }, "", nil)
+		if waited := time.Since(began); err != errNoReplica || waited != time.Second {
+			t.Errorf("tryReplicas returned %v after %s, want %v after 1s", err, waited, errNoReplica)
+		}
+	})
 }
