@@ -82,7 +82,7 @@ func (tx *txn) endRestartsBehindBlockedApply(sv *supervisor) {
 	if !tx.has(feature.LoopingGroups) || !sv.record.applying() || !slices.ContainsFunc(sv.record.Queue, isRestart) {
 		return
 	}
-	if blocked := tx.blockingChild(sv); blocked != nil {
+	if blocked := tx.blockingChild(sv); blocked != nil && tx.lacksNode(blocked) {
 		p := &sup.Problem{Code: sup.CodeConflict, Supervisor: sv.record.Name, Child: blocked.Key.Child, Detail: fmt.Sprintf(
 			"cannot restart %s while its last apply waits for a node for %s; apply a correction or roll back", sv.record.Name, blocked.Key)}
 		for _, q := range tx.takeQueuedIf(sv, isRestart) {

@@ -28,6 +28,7 @@ var gateChecks = map[string]func(tb){
 	"AwaitedPorts:LastCopy":            checkFormerlyRoutedPortIsNotAwaited,
 	"isOverdue:OverdueStarts":          checkStartThatListensIsNotOverdue,
 	"undoUnpaired:LastCopy":            checkUndoWaitsForALostNode,
+	"blockingChild:LoopingGroups":      checkOverdueStartBlocksNoGroup,
 	"forgetNode:Volumes":               checkLostServerIsUnknown,
 	"leftOverOrphans:LastingState":     checkUpgradeRetainsAnAwaitedKey,
 	"portUser:SafeDeploys":             checkPortOfNextRunIsFree,
@@ -267,5 +268,19 @@ func checkUndoWaitsForALostNode(t tb) {
 	w.apply(Command{Tick: &Tick{}})
 	if c := w.s.Child(db); c != nil && c.Phase == Running && w.s.Child(key("app", "old")) == nil {
 		t.Fatalf("version 12 has kept the new child %s, and dropped the parked one", compact(c))
+	}
+}
+
+func checkOverdueStartBlocksNoGroup(t tb) {
+	w, web := newWorldOf(t, 12), key("app", "web")
+	w.register("n1")
+	beginDeploy(w, `{"id": "web", "command": "/v1", "route": "shop.test"}`)
+	progress := &StartProgress{Elapsed: sup.Of(3 * time.Minute), Left: sup.Of(time.Hour), Port: 80}
+	w.apply(Command{Report: &Report{Key: web, Inc: w.s.Child(web).Inc, Kind: ReportReadiness, Seq: 1, Start: progress}})
+	// The first start of a group stands for an apply that no request awaits any more.
+	sv := w.s.supervisors.Get("app")
+	sv.record.Spec.Strategy, sv.record.Op.Kind = sup.OneForAll, OpGroup
+	if c := w.s.blockingChild(sv); c != nil {
+		t.Fatalf("version 12 lets an apply take over from the start of %s", c.Key)
 	}
 }

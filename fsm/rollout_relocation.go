@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
@@ -31,17 +32,21 @@ func (s *State) findRelocations(sv *supervisor) (relocations []Relocation) {
 		from, to := old.first.key, old.partner.first.key
 		if from.Supervisor != to.Supervisor && branchOf(n, from) != branchOf(n, to) {
 			r := Relocation{From: from, To: to}
-			if c := s.Child(from); !c.isDown() && !c.Spec.IsJob() {
+			if c := s.Child(from); !c.isDown() && !c.Spec.IsJob() && sv.inRollingUpdate() {
 				r.Old = s.specWithNames(c)
 			}
 			relocations = append(relocations, r)
 		}
 	}
+	if !sv.inRollingUpdate() { // a group stops everything that it changes before it starts anything
+		return relocations
+	}
 	return append(relocations, s.findRelocatedSets(sv)...)
 }
 
-// findRelocatedSets returns the sets that the apply moves out of a sub-supervisor, and may stop as a whole. Unlike those
-// of sv itself, they are not parked, so they need a relocation to return after a failure.
+// findRelocatedSets returns the relocations of sets, which may otherwise overlap with their successors. A set of sv
+// itself needs them if it passes its fixed ports to a running sub-supervisor. One that leaves a sub-supervisor is not
+// parked, so it needs a relocation to return after a failure, unless its service keeps a copy anyway.
 func (s *State) findRelocatedSets(sv *supervisor) (relocations []Relocation) {
 	n, next := sv.record.Name, sv.record.Op.Next
 	current, declared := s.currentWorkers(sv), manifestWorkers(n, next)
@@ -52,23 +57,32 @@ func (s *State) findRelocatedSets(sv *supervisor) (relocations []Relocation) {
 		if old.partner == nil || len(old.children) == 1 && len(old.partner.children) == 1 || from.Spec.IsJob() {
 			continue
 		}
-		source, to := branchOf(n, from.Key), old.partner.first.key
-		if from.Key.Supervisor == n || !sv.nextDeclares(source) || source == branchOf(n, to) || s.keepsCopy(from) {
-			continue
-		}
-		var running []*sup.ChildSpec
-		for _, id := range old.children {
-			if c := s.Child(sup.Key{Supervisor: from.Key.Supervisor, Child: id}); !c.isDown() {
-				running = append(running, s.specWithNames(c))
+		r := Relocation{From: from.Key, To: old.partner.first.key, ToSet: old.partner.first.spec.ReplicaOf}
+		source, destination := branchOf(n, r.From), branchOf(n, r.To)
+		switch passesPorts := from.Spec.Port != 0 && old.partner.first.spec.Port != 0; {
+		case source == destination:
+		case from.Key.Supervisor == n && passesPorts && sv.children.Get(destination) != nil:
+			for _, r.From.Child = range old.children {
+				relocations = append(relocations, r)
 			}
-		}
-		if len(running) > 0 {
-			r := Relocation{From: from.Key, To: to, ToSet: old.partner.first.spec.ReplicaOf, Old: running[0]}
-			r.Others = append(r.Others, running[1:]...)
-			relocations = append(relocations, r)
+		case from.Key.Supervisor != n && sv.nextDeclares(source) && !s.keepsCopy(from):
+			if running := s.runningSpecs(from.Key.Supervisor, old.children); len(running) > 0 {
+				r.Old, r.Others = running[0], append(r.Others, running[1:]...)
+				relocations = append(relocations, r)
+			}
 		}
 	}
 	return relocations
+}
+
+// runningSpecs returns the specs of those children of supervisor n that are not down.
+func (s *State) runningSpecs(n sup.Name, ids []sup.ChildID) (specs []*sup.ChildSpec) {
+	for _, id := range ids {
+		if c := s.Child(sup.Key{Supervisor: n, Child: id}); !c.isDown() {
+			specs = append(specs, s.specWithNames(c))
+		}
+	}
+	return specs
 }
 
 // keepsCopy reports whether the apply must leave the service of c a proven copy throughout.
@@ -232,6 +246,42 @@ func (s *State) hasRelocated(sv *supervisor, c *Child) bool {
 	return slices.ContainsFunc(sv.record.Op.Relocations, func(r Relocation) bool {
 		return branchOf(sv.record.Name, r.From) == c.Key.Child && s.hasArrived(r)
 	})
+}
+
+// withoutRelocated returns the previous spec of a child of sv, without the workers below it whose successors have stayed.
+func (s *State) withoutRelocated(sv *supervisor, old *sup.ChildSpec) *sup.ChildSpec {
+	if old.Supervisor == nil {
+		return old
+	}
+	for _, r := range sv.record.Op.Relocations {
+		path, isBelow := strings.CutPrefix(r.From.String(), string(sv.record.Name.Sub(old.ID))+"/")
+		if isBelow && r.Others == nil && s.hasArrived(r) {
+			old = withoutDescendant(*old, path)
+		}
+	}
+	return old
+}
+
+// withoutDescendant removes a worker from a copy of a sub-supervisor's spec, and from the after of its siblings.
+func withoutDescendant(spec sup.ChildSpec, path string) *sup.ChildSpec {
+	first, rest, isNested := strings.Cut(path, "/")
+	id, inner := sup.ChildID(first), *spec.Supervisor
+	inner.Children = nil
+	for _, c := range spec.Supervisor.Children {
+		switch {
+		case isNested && c.ID == id && c.Supervisor != nil:
+			c = *withoutDescendant(c, rest)
+		case isNested:
+		case c.ID == id:
+			continue
+		case slices.Contains(c.After, id):
+			others := slices.DeleteFunc(slices.Clone(c.After), func(other sup.ChildID) bool { return other == id })
+			c.After = append([]sup.ChildID(nil), others...)
+		}
+		inner.Children = append(inner.Children, c)
+	}
+	spec.Supervisor = &inner
+	return &spec
 }
 
 // returnRelocated brings back the workers that a failed apply has removed from a sub-supervisor without starting

@@ -77,7 +77,7 @@ func (tx *txn) restoreChild(sv *supervisor, c *Child, old *Swap, p *sup.Problem)
 		return
 	}
 	if old != nil && (old.Old.ID == c.Key.Child || sv.record.hasTemplate()) {
-		c = tx.setSpec(sv, c, old.Old)
+		c = tx.setSpec(sv, c, tx.withoutRelocated(sv, old.Old))
 		if c.staysDownIfRestored(old) {
 			if c.crashedLast() && tx.has(feature.SafeDeploys) {
 				c.RevertedExit = c.LastExit
@@ -140,7 +140,7 @@ func (tx *txn) endApplyEarly(sv *supervisor, p *sup.Problem) {
 			c.Part, c.Swap = partNone, nil
 		case c.Part == PartStarts && c.Due && old != nil:
 			tx.finishPart(sv, c, nil)
-			c = tx.setSpec(sv, sv.children.Get(c.Key.Child), old.Old)
+			c = tx.setSpec(sv, sv.children.Get(c.Key.Child), tx.withoutRelocated(sv, old.Old))
 			if c.staysDownIfRestored(old) {
 				tx.cancelStart(sv, c).Halted = old.Halted
 			}

@@ -90,9 +90,9 @@ func (s *State) lacksNode(c *Child) bool {
 	return false
 }
 
-// blockingChild returns the child that blocks an ordered start for lack of a node, or that is next in a looping group,
-// or nil. A new manifest may unblock it, so an apply does not queue behind it, unless the blocked operation is an apply
-// that a request still awaits.
+// blockingChild returns the child that blocks an ordered start for lack of a node or because it is overdue, or that is
+// next in a looping group, or nil. A new manifest may unblock it, so an apply does not queue behind it, unless the
+// blocked operation is an apply that a request still awaits.
 func (s *State) blockingChild(sv *supervisor) *Child {
 	op := sv.record.Op
 	startsInOrder := op != nil && sv.record.Spec.Strategy.InOrder() && !sv.record.stopsGroup()
@@ -105,7 +105,7 @@ func (s *State) blockingChild(sv *supervisor) *Child {
 	}
 	for c := range sv.children.All() {
 		isNext := c.Wants || c.IsSupervisor() && c.Phase == Placed
-		if s.lacksNode(c) || isNext && sv.record.isLooping() {
+		if s.lacksNode(c) || isNext && sv.record.isLooping() || s.has(feature.LoopingGroups) && s.isOverdue(c) {
 			return c
 		}
 	}

@@ -18,6 +18,7 @@ type request struct {
 	file       *file // what a deploy or a scale asks for
 	disturbed  bool  // another command overlapped it, or a host was lost
 	wasHealthy bool  // the app matched a working manifest when it began
+	hadWeb     bool  // a working release of web ran when it began
 }
 
 func (r *request) isDeploy() bool { return r.verb == "apply" || r.verb == "rollback" }
@@ -217,6 +218,7 @@ func (u *user) submit(r *request, command fsm.Command) bool {
 	}
 	r.disturbed = len(u.pending) > 0 || u.lost != ""
 	r.wasHealthy = len(u.tried) == 0 && u.live.works() && len(u.stopped) == 0
+	r.hadWeb = u.copies("web", func(p *process) bool { return p.quality.works() }) > 0
 	u.disturbPending()
 	if r.file != nil {
 		u.tried = append(u.tried, *r.file)
@@ -244,7 +246,7 @@ func (u *user) takeResult(r *request, p *sup.Problem) {
 		history, _ := u.s.History(app)
 		u.lastGood = history[len(history)-1].Revision
 		u.revisions[u.lastGood] = *r.file
-		u.live, u.failed, u.tried = *r.file, false, nil
+		u.live, u.failed, u.cancelled, u.tried = *r.file, false, false, nil
 		for _, other := range u.pending {
 			if other.file != nil {
 				u.tried = append(u.tried, *other.file)
@@ -254,6 +256,7 @@ func (u *user) takeResult(r *request, p *sup.Problem) {
 		u.live = *r.file
 	case r.isDeploy():
 		u.failed = len(u.pending) == 0 && (p.Code == sup.CodeInitFailed || p.Code == sup.CodeRolloutCancelled)
-		u.cancelled = p.Code == sup.CodeRolloutCancelled
+		// A failure cannot bring back what an earlier cancellation has left replaced.
+		u.cancelled = p.Code == sup.CodeRolloutCancelled || u.cancelled && !r.hadWeb
 	}
 }
