@@ -31,7 +31,9 @@ type headersSchema struct{}
 
 // Schema implements huma.SchemaProvider.
 func (headersSchema) Schema(huma.Registry) *huma.Schema {
-	return &huma.Schema{Type: huma.TypeObject, AdditionalProperties: scalarSchema()}
+	value := scalarSchema()
+	value.OneOf = append(value.OneOf, &huma.Schema{Type: huma.TypeNull}) // as YAML reads a name without a value
+	return &huma.Schema{Type: huma.TypeObject, AdditionalProperties: value}
 }
 
 // describeCommands gives the flat fields of a child the schemas of ExecArgs. They are added as

@@ -69,7 +69,7 @@ children:
       password: site-users
       allow: [127.0.0.1]
       compress: true
-      headers: {X-Robots-Tag: noindex, X-XSS-Protection: 0}
+      headers: {X-Robots-Tag: noindex, X-XSS-Protection: 0, Last-Modified: }
   - id: hooks
     command: %[1]q
     env: {%[2]s: "1"}
@@ -113,8 +113,8 @@ func TestVisitorUsesAProtectedSite(t *testing.T) {
 		{"the cookies of scripts", `document.cookie`, "cart=1"},
 		{"a range", `fetch("/text", {headers: {Range: "bytes=5003-5007"}}).then(async (r) => r.status + await r.text())`, "20634567"},
 		{"a compressed text", `fetch("/text", {cache: "reload"}).then(async (r) => [(await r.text()).length,
-			...["Content-Encoding", "Cache-Control", "X-Robots-Tag", "X-XSS-Protection"].map((h) => r.headers.get(h))].join())`,
-			"100000,gzip,private,noindex,0"},
+			...["Content-Encoding", "Cache-Control", "X-Robots-Tag", "X-XSS-Protection", "Last-Modified"].map((h) => r.headers.get(h))].join())`,
+			"100000,gzip,private,noindex,0,"},
 		{"an upload", `fetch("/upload", {method: "POST", body: new Uint8Array(8 << 20)}).then((r) => r.text())`,
 			fmt.Sprintf("%x", sha256.Sum256(make([]byte, 8<<20)))},
 		{"streams", openStreams, "first,echo"},

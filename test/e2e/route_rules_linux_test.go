@@ -124,6 +124,7 @@ func TestRulesOfARouteChangeAtOnceWithoutARestart(t *testing.T) {
 	s.expect("", "503 Back soon")
 	s.Run("supnode status", "1 ready, in maintenance")
 	s.omits("supnode status", "requests failed")
+	s.Run("supnode sup list", "running, in maintenance")
 	s.Run("supnode status shop", "Back soon", "supnode maintenance off shop")
 	s.Run("supnode maintenance on shop --allow 127.0.0.0/8")
 	s.expect("", "200")

@@ -13,10 +13,7 @@ import (
 
 // Status formats a supervisor's status and stop reason.
 func Status(s supervisor.Info) string {
-	if s.Reason == "" {
-		return string(s.Status)
-	}
-	return fmt.Sprintf("%s (%s)", s.Status, s.Reason)
+	return string(s.Status) + When(s.Reason != "", " ("+s.Reason+")") + When(s.Maintenance != nil, ", in maintenance")
 }
 
 // ReadyCount formats ready/desired. h may be nil.

@@ -2,8 +2,8 @@ package httpproxy
 
 import (
 	"bytes"
-	"crypto/hmac"
 	"crypto/sha256"
+	"crypto/subtle"
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/hex"
@@ -57,8 +57,13 @@ func (p *Passwords) equal(other *Passwords) bool {
 type digest [sha256.Size]byte
 
 func (p *Passwords) digest(user, password string) digest {
-	text := append(make([]byte, 0, 128), p.Key...)
+	text := p.keyed('p')
 	return sha256.Sum256(append(append(append(text, user...), ':'), password...))
+}
+
+// keyed begins the input of a hash. Each purpose has its own letter.
+func (p *Passwords) keyed(purpose byte) []byte {
+	return append(append(make([]byte, 0, 2*sha256.BlockSize), p.Key...), purpose)
 }
 
 func (p *Passwords) has(d digest) bool {
@@ -75,10 +80,10 @@ const (
 	expiryBytes, tagBytes, signatureBytes = 8, 8, 16
 )
 
+// sign is a keyed hash. Truncation rules out the extension of a message, so it does not need HMAC's second pass.
 func (p *Passwords) sign(content []byte, host string) []byte {
-	mac := hmac.New(sha256.New, p.Key)
-	mac.Write(append(slices.Clip(content), host...))
-	return mac.Sum(nil)[:signatureBytes]
+	sum := sha256.Sum256(append(append(p.keyed('s'), content...), host...))
+	return sum[:signatureBytes]
 }
 
 // newCookie returns the value of a header Set-Cookie.
@@ -107,7 +112,7 @@ func (p *Passwords) session(r *http.Request, host string, now time.Time) (tag []
 			continue
 		}
 		content, signature := raw[:expiryBytes+tagBytes], raw[expiryBytes+tagBytes:]
-		if hmac.Equal(signature, p.sign(content, host)) && now.Unix() < int64(binary.BigEndian.Uint64(content)) {
+		if subtle.ConstantTimeCompare(signature, p.sign(content, host)) == 1 && now.Unix() < int64(binary.BigEndian.Uint64(content)) {
 			return content[expiryBytes:], true
 		}
 	}
