@@ -27,11 +27,24 @@ func TestSinceFilter(t *testing.T) {
 	} {
 		fmt.Fprintf(&records, "{\"data\": %q}\n", base64.StdEncoding.EncodeToString([]byte(chunk)))
 	}
-	s := httptest.NewServer(logHandler(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, records.String()) }))
+	var asked atomic.Value
+	s := httptest.NewServer(logHandler(func(w http.ResponseWriter, r *http.Request) {
+		if since := r.URL.Query().Get("since"); since != "" { // release 0.13 refuses it
+			asked.Store(since)
+			w.Header().Set("Content-Type", "application/problem+json")
+			w.WriteHeader(http.StatusUnprocessableEntity)
+			io.WriteString(w, `{"code": "invalid_spec", "errors": [{"location": "query.since", "kind": "unknown_parameter"}]}`)
+			return
+		}
+		io.WriteString(w, records.String())
+	}))
 	defer s.Close()
 	_, got, _ := run(t, "logs pool/a --since "+from.Format(time.RFC3339)+" --addr "+s.URL, "")
 	if want := "new line\nundated\n\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+	if got, want := asked.Load(), from.Format(time.RFC3339); got != want {
+		t.Errorf("the node was asked for the lines since %v, want %s", got, want)
 	}
 }
 

@@ -113,7 +113,7 @@ func (c *command) logs() *cobra.Command {
 func (c *command) printLog(ctx context.Context, cl *httpclient.Client, q httpclient.LogQuery, emit func(httpclient.LogRecord) error) error {
 	troubled, begun := false, false
 	filter := sinceFilter{from: c.logsSince, keepStamps: q.Timestamps}
-	q.Timestamps = q.Timestamps || !c.logsSince.IsZero()
+	q.Since, q.Timestamps = c.logsSince, q.Timestamps || !c.logsSince.IsZero()
 	for {
 		err := cl.Logs(ctx, &q, func(rec httpclient.LogRecord) error {
 			troubled, begun = false, true
@@ -129,6 +129,9 @@ func (c *command) printLog(ctx context.Context, cl *httpclient.Client, q httpcli
 			return nil
 		case ctx.Err() != nil && q.Follow:
 			return nil // an interrupt is the normal way to stop
+		case !q.Since.IsZero() && session.NeedsUpgrade(err):
+			q.Since = time.Time{} // the filter gives the same result
+			continue
 		case !q.Follow || !begun && q.After == "" || !httpclient.Passing(err):
 			return err
 		case !troubled:
@@ -162,7 +165,8 @@ const retryEvery = time.Second
 const logStamp = "2006-01-02T15:04:05.000Z "
 
 // sinceFilter drops the lines of a timestamped log that were written before a given time. A line
-// without a timestamp is treated like the line before it.
+// without a timestamp is treated like the line before it. The nodes skip most such lines, but not those
+// of a run, nor those that follow while the time is in the future.
 type sinceFilter struct {
 	from       time.Time
 	keepStamps bool

@@ -2,6 +2,7 @@ package backend
 
 import (
 	"context"
+	"time"
 
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -15,6 +16,7 @@ type LogQuery struct {
 	Child      sup.ChildID
 	Node       sup.NodeName // read only this node; default: where the child runs or last ran
 	Lines      int          // begin that many lines before the end; the node limits it
+	Since      time.Time    // and no earlier than this, unless Run is set
 	After      string       // resume at a LogPiece's After; overrides Lines
 	Follow     bool         // wait for new output, on any node
 	NoWait     bool         // with Follow: return a keepalive immediately instead of waiting for output
@@ -23,9 +25,12 @@ type LogQuery struct {
 	AllNodes   bool         // merge the logs of all nodes by time, unless Node, Run or After is set
 
 	// Access selects the access log of the routes in the top-level Supervisor, or of all requests if that is
-	// empty. Only Node, Lines, After and Follow apply to it.
+	// empty. Only Node, Lines, Since, After and Follow apply to it.
 	Access bool
 }
+
+// SinceMilli returns Since in Unix ms, or 0 if it excludes nothing.
+func (q LogQuery) SinceMilli() int64 { return max(0, q.Since.UnixMilli()) }
 
 // LogPiece is output, a note about the child, or a keepalive.
 type LogPiece struct {

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"time"
 )
 
 // LogQuery selects a child's log and the starting position.
@@ -15,7 +16,8 @@ type LogQuery struct {
 	Supervisor, Child string
 	Node              string // default: the child's current or last node
 	Lines             int
-	After             string // resume after the record with this cursor; overrides Lines
+	Since             time.Time // lets the nodes skip earlier lines
+	After             string    // resume after the record with this cursor; overrides Lines
 	Follow            bool
 	Timestamps        bool   // prefix each line with its time
 	Run               uint64 // only this run of a scheduled child
@@ -53,6 +55,9 @@ func (q *LogQuery) request() Request {
 	}
 	if q.Timestamps && !q.Access {
 		query.Set("timestamps", "true")
+	}
+	if q.Since.Unix() > 0 {
+		query.Set("since", q.Since.UTC().Format(time.RFC3339Nano))
 	}
 	if q.Run != 0 {
 		query.Set("run", strconv.FormatUint(q.Run, 10))

@@ -117,7 +117,8 @@ func (l *accessLog) read(ctx context.Context, p *accessPart) (note string) {
 	if time.Now().Before(p.retryAt) {
 		return ""
 	}
-	page, err := l.source.Read(ctx, p.node, guardian.LogRead{Key: p.key, From: p.page.Next, Lines: l.q.Lines})
+	q := guardian.LogRead{Key: p.key, From: p.page.Next, Lines: l.q.Lines, Since: l.q.SinceMilli()}
+	page, err := l.source.Read(ctx, p.node, q)
 	if err != nil {
 		if p.retryAt.IsZero() {
 			if problem, ok := errors.AsType[*sup.Problem](err); ok && problem.Code == sup.CodeNodeUnreachable {

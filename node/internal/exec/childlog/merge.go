@@ -92,7 +92,9 @@ func (m *merged) earliest(ctx context.Context) (first *nodeLog) {
 
 func (m *merged) readPage(ctx context.Context, l *nodeLog) {
 	s := m.live
-	page, err := s.from.Read(ctx, l.node, guardian.LogRead{Key: s.key, From: l.page.Next, Lines: s.q.Lines, Times: true})
+	page, err := s.from.Read(ctx, l.node, guardian.LogRead{
+		Key: s.key, From: l.page.Next, Lines: s.q.Lines, Since: s.q.SinceMilli(), Times: true,
+	})
 	switch {
 	case err != nil:
 		m.notes, page = append(m.notes, reason(err)), guardian.LogPage{}

@@ -178,7 +178,7 @@ func (s *stream) note(format string, args ...any) {
 }
 
 func (s *stream) read(ctx context.Context) (guardian.LogPage, error) {
-	q := guardian.LogRead{Key: s.key, From: s.place.Cursor, Lines: s.q.Lines, Times: s.q.Times}
+	q := guardian.LogRead{Key: s.key, From: s.place.Cursor, Lines: s.q.Lines, Since: s.q.SinceMilli(), Times: s.q.Times}
 	if s.begins && q.From == nil {
 		inc := s.place.Inc
 		q.Begin = &inc

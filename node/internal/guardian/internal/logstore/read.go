@@ -49,6 +49,8 @@ type LogRead struct {
 	Times bool `cbor:"6,keyasint,omitempty" since:"2,optional"`
 	// Only limits the read to one incarnation of a scheduled command, from its start unless From is set.
 	Only *sup.Incarnation `cbor:"260,keyasint,omitempty" since:"4"`
+	// Since, in Unix ms, leaves out those of the last Lines lines that began earlier.
+	Since int64 `cbor:"1760,keyasint,omitempty" since:"13,optional"`
 }
 
 // LogPage is the result of a LogRead. If Next is nil, repeat the same request.
@@ -163,8 +165,12 @@ func (l *Logs) read(path string, q LogRead) (p LogPage, err error) {
 		p.Next = &LogCursor{}
 		return p, nil
 	default:
-		p.Full = q.Lines < 0 && len(files) >= l.config.MaxFiles
-		at, err = files.last(q.Lines)
+		first, offset, err := files.since(q.Since)
+		if err != nil {
+			return LogPage{}, err
+		}
+		p.Full = q.Lines < 0 && len(files) >= l.config.MaxFiles && first == 0 && offset == 0
+		at, err = files[first:].last(q.Lines, offset)
 		if err != nil {
 			return LogPage{}, err
 		}
@@ -229,16 +235,20 @@ func (files logFiles) close() {
 }
 
 // last returns the position of the last n lines, or of all if n is -1. An unterminated line counts.
-func (files logFiles) last(n int) (LogCursor, error) {
+// The lines begin at offset start of the first file.
+func (files logFiles) last(n int, start int64) (LogCursor, error) {
 	buffer := make([]byte, 64<<10)
 	newest := len(files) - 1
 	if n == 0 {
 		return files[newest].at(files[newest].size), nil
 	}
 	for i := newest; i >= 0 && n > 0; i-- {
-		f := files[i]
-		for end := f.size; end > 0; {
-			from := max(0, end-int64(len(buffer)))
+		f, floor := files[i], int64(0)
+		if i == 0 {
+			floor = start
+		}
+		for end := f.size; end > floor; {
+			from := max(floor, end-int64(len(buffer)))
 			part := buffer[:end-from]
 			if _, err := f.ReadAt(part, from); err != nil && err != io.EOF {
 				return LogCursor{}, err
@@ -260,7 +270,7 @@ func (files logFiles) last(n int) (LogCursor, error) {
 			end = from
 		}
 	}
-	return files[0].at(0), nil
+	return files[0].at(start), nil
 }
 
 func (f logFile) at(offset int64) LogCursor {
