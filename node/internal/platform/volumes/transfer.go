@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/api/backend"
 	"github.com/supnode/supnode/node/internal/peers"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -52,19 +53,20 @@ type transferResult struct {
 type link struct {
 	conn   net.Conn
 	in     *bufio.Reader
+	idle   time.Duration
 	broken bool // a write has failed
 
 	interrupted atomic.Bool
 }
 
 func newLink(conn net.Conn) *link {
-	l := &link{conn: conn}
+	l := &link{conn: conn, idle: idleTimeout}
 	l.in = bufio.NewReaderSize(l, chunkSize)
 	return l
 }
 
 func (l *link) Read(p []byte) (int, error) {
-	_ = l.conn.SetReadDeadline(time.Now().Add(idleTimeout))
+	_ = l.conn.SetReadDeadline(time.Now().Add(l.idle))
 	if l.interrupted.Load() {
 		return 0, context.Canceled
 	}
@@ -78,7 +80,7 @@ func (l *link) interrupt() {
 }
 
 func (l *link) Write(p []byte) (int, error) {
-	_ = l.conn.SetWriteDeadline(time.Now().Add(idleTimeout))
+	_ = l.conn.SetWriteDeadline(time.Now().Add(l.idle))
 	n, err := l.conn.Write(p)
 	l.broken = l.broken || err != nil
 	return n, err
@@ -135,6 +137,9 @@ func (s *Service) serveCopy(from sup.NodeName, q copyRequest) (ticket string, er
 	return s.issueTicket(from, func(conn net.Conn) {
 		defer conn.Close()
 		l := newLink(conn)
+		if q.Restore == nil { // the other node waits for a client, and must be the first to give up
+			l.idle = 2 * backend.MaxArchivePause
+		}
 		if q.Export {
 			l.sendResult(transferResult{}, l.send(func(w io.Writer) error { return pack(dir, w) }))
 			return
