@@ -251,6 +251,11 @@ func (m *memory) Read(ctx context.Context, q backend.Query) (backend.Answer, err
 		}
 	case backend.QueryRebalance:
 		a.Moves = s.PlanRebalance(q.Limit)
+	case backend.QueryManifest:
+		manifest, p := s.Export(q.Supervisor, 0)
+		if a.Manifest = &manifest; p != nil {
+			return a, p
+		}
 	case backend.QueryChanges:
 		changes, p := s.Changes(q.Manifest)
 		if p != nil {

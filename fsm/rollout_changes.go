@@ -58,6 +58,10 @@ func (s *State) changes(sv *supervisor, spec *sup.Spec) ([]sup.Change, *sup.Prob
 		}
 	}
 	changes := diff(current, *spec)
+	isReorder := func(ch sup.Change) bool { return ch.Action == sup.ChangeReorder }
+	if slices.ContainsFunc(changes, isReorder) && keepsOrder(&current, spec) && s.has(feature.GrowingSets) {
+		changes = slices.DeleteFunc(changes, isReorder)
+	}
 	changes = append(changes, restarts...)
 	changes = append(changes, s.partialSubtrees(sv, spec)...)
 	if len(changes) > MaxChanges {
@@ -68,6 +72,32 @@ func (s *State) changes(sv *supervisor, spec *sup.Spec) ([]sup.Change, *sup.Prob
 		}
 	}
 	return changes, nil
+}
+
+// keepsOrder reports whether next begins with the children of current that it keeps, in their order, apart from
+// new replicas of the sets that current has. A set has one place in the manifest, however many replicas it has.
+func keepsOrder(current, next *sup.Spec) bool {
+	positions, sets := map[sup.ChildID]int{}, map[sup.ChildID]bool{}
+	for i := range current.Children {
+		c := &current.Children[i]
+		positions[c.ID], sets[c.ReplicaOf] = i, c.ReplicaOf != ""
+	}
+	for i := range current.EmptySets {
+		sets[current.EmptySets[i].Spec.ID] = true
+	}
+	last, followsNewChild := -1, false
+	for i := range next.Children {
+		c := &next.Children[i]
+		switch position, isKept := positions[c.ID]; {
+		case !isKept:
+			followsNewChild = followsNewChild || !sets[c.ReplicaOf]
+		case position < last || followsNewChild:
+			return false
+		default:
+			last = position
+		}
+	}
+	return true
 }
 
 // ReportedChanges returns the changes of an apply to supervisor n as users see them: a child that stays stopped

@@ -92,10 +92,14 @@ func (c ChildSpec) WithVolumeDefaults() ChildSpec {
 
 // WithoutVolumeDefaults returns a copy of a stored manifest in which the children with a named volume
 // have only the timeouts and the on_disconnect that were written for them, and those with a route only
-// such an init_timeout. It then means the same when it is encoded as JSON and applied.
+// such an init_timeout. So do templates, which an apply compares as they are written. It then means the same
+// when it is encoded as JSON and applied.
 func (s Spec) WithoutVolumeDefaults() Spec {
 	s = s.Clone()
-	for _, c := range s.Workers("", DeclaredWorkers) {
+	for k, c := range s.Workers("", DeclaredWorkers) {
+		if isTemplate := k.Child == ""; isTemplate {
+			c.omitImpliedTimeouts()
+		}
 		if c.HasNamedVolume() {
 			*c = c.asWritten()
 		} else if c.Route != nil && !c.HasInitTimeout() {
@@ -103,6 +107,17 @@ func (s Spec) WithoutVolumeDefaults() Spec {
 		}
 	}
 	return s
+}
+
+func (c *ChildSpec) omitImpliedTimeouts() {
+	c.Imply(func(i *Implied) {
+		if i.ShutdownTimeout {
+			c.ShutdownTimeout, i.ShutdownTimeout = nil, false
+		}
+		if i.InitTimeout {
+			c.InitTimeout, i.InitTimeout = nil, false
+		}
+	})
 }
 
 // explicitChanges returns the settings that change because a general default is written out or no
