@@ -335,6 +335,7 @@ func (tx *txn) touch(sv *supervisor) {
 	tx.checkStackDepth()
 	if !sv.touched {
 		sv.touched = true
+		tx.edited.add(sv.record.Name, tx.rev)
 		tx.touched = append(tx.touched, sv)
 	}
 }
@@ -417,6 +418,7 @@ func (tx *txn) forget(sv *supervisor) {
 		panic("fsm: stop: a supervisor that is not stopped is forgotten")
 	}
 	ordered.Delete(&tx.supervisors, sv.record.Name)
+	tx.edited.add(sv.record.Name, tx.rev)
 	tx.stopped = slices.DeleteFunc(slices.Clone(tx.stopped), func(n sup.Name) bool { return n == sv.record.Name })
 }
 

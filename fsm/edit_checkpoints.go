@@ -236,6 +236,7 @@ func (tx *txn) forgetDetached(k *Checkpoint) Result {
 // the end of the entry.
 func (tx *txn) editTree(n sup.Name) *tree {
 	t := tx.trees.Get(n)
+	tx.edited.add(n, tx.rev)
 	if last := len(tx.editedTrees) - 1; t != nil && (last < 0 || tx.editedTrees[last] != t) {
 		tx.editedTrees = append(tx.editedTrees, t)
 	}
@@ -255,6 +256,7 @@ func (tx *txn) dropTree(n sup.Name) {
 	if t := tx.trees.Get(n); t != nil {
 		tx.evictable -= t.counted
 		ordered.Delete(&tx.trees, n)
+		tx.edited.add(n, tx.rev)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 var mayWrite = map[string]string{
 	"State.salvage":                 "it fills a new state",
 	"State.withoutSupervisors":      "it fills a new state",
+	"State.only":                    "it fills a new state",
 	"State.namedSubtree":            "it modifies a copy of the children",
 	"State.withCurrentSubtrees":     "it modifies a copy of the children",
 	"tree.retainedSpec":             "it fills a slice that it has just made",
