@@ -97,6 +97,7 @@ func (b *bench) experiments() []experiment {
 		{"bundles", "bundles", 1, false, b.withCommands("loopback", (*c).bundles)},
 		{"bundles", "restarts with a bundle", 1, false, b.withCommands("loopback", (*c).bundleCrashes)},
 		{"in-place", "restarts in place", 1, false, b.withCommands("loopback", (*c).restartsInPlace)},
+		{"apps", "one app among 3 and among 300", 1, false, b.appCosts},
 		{"short-lease", "shortest lease", 1, false, b.shortestLease},
 		{"servers servers-250", "servers with 250 agents", 1, true, b.measureServers(servers250, 250)},
 		{"servers servers-500", "servers with 500 agents", 1, true, b.measureServers(servers500, 500)},
@@ -127,7 +128,7 @@ var codes = map[string][]string{
 
 // stressGoals take ten minutes or saturate the machine, so they run only on request.
 var stressGoals = []string{
-	"nomad-silence", "short-lease", "large", "overload", "subscribers", "goroutines",
+	"apps", "nomad-silence", "short-lease", "large", "overload", "subscribers", "goroutines",
 	"servers-n", "servers-mixed", "servers-cold", "servers-restart", "recovery", "recovery-starts", "recovery-headroom",
 }
 

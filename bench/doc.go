@@ -9,7 +9,7 @@
 // # Goals
 //
 // The benchmark runs real processes on loopback, with their data in TMPDIR. It waits until no tests of
-// this repository are running. The goals nomad-silence, short-lease, large, overload, subscribers,
+// this repository are running. The goals apps, nomad-silence, short-lease, large, overload, subscribers,
 // goroutines, servers-n, servers-mixed, servers-cold, servers-restart and recovery run only on
 // request. large needs about 16 GiB of memory and 10,000 open files; -agents and -actors make it
 // smaller.
@@ -42,6 +42,9 @@
 //     and zstd, which must be installed. Restarts of a killed command with and without a bundle.
 //   - in-place: The longest time in which a follower does not answer /readyz with 200 during "supnode
 //     nodes restart".
+//   - apps: The CPU time of the CLI and all nodes for each command that concerns one app, as the mean of 20 runs
+//     and without the idle load. The cluster has 3 apps, and then 300 with 3,000 commands and 1,000 secrets.
+//     Each app has a route to busybox httpd, which must be installed.
 //   - short-lease: The first lease_ttl from 500 ms up that loses no lease under load, described below.
 //   - servers: The servers under load. servers-250, servers-500, servers-1000 and servers-2000 select
 //     one size, and servers-n takes it from -agents.
