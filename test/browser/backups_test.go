@@ -5,6 +5,7 @@ package browser
 import (
 	"fmt"
 	"os/exec"
+	"strings"
 	"testing"
 )
 
@@ -37,6 +38,13 @@ func TestVolumeIsBackedUpAndRestored(t *testing.T) {
 	b.sees("dialog", "shop/db will be stopped and started again")
 	b.press("Restore")
 	b.sees("#toast", "shop/data was restored")
+	c.Await("supnode backups list -o json", `"replaced"`)
+	b.visit("")
+	b.visit("backups") // with a status from after the restore
+	b.sees("table", "shop/data")
+	if row := eval[string](b, `[...document.querySelectorAll("tr")].find((r) => r.innerText.includes("shop/data")).innerText`); strings.Contains(row, "None yet") {
+		t.Errorf("after a restore, the volume's row is %q", row)
+	}
 
 	c.ask("POST", "/v1/supervisors", `{"name": "slow", "backups": {"data": {"command": ["/bin/sleep", "1000"]}},
 		"children": [{"id": "db", "command": "/bin/sleep", "args": ["1000"], "volumes": ["data"]}]}`)

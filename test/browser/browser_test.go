@@ -96,7 +96,8 @@ func TestOverviewShowsCrashLoop(t *testing.T) {
 	b.sees(".summary", "3/3 nodes up, 2/2 children ready")
 
 	c.ask("POST", "/v1/supervisors/shop/children", command("mail", fails))
-	b.sees("h1", "shop/mail is down, and 1 more problem")
+	b.sees(".problem", "mail is in a crash loop")
+	b.sees("h1", "shop/mail is down")
 	b.sees(".problem", "on n")
 	b.sees(".problem .why", "exit status 1. Last output: cannot reach smtp.example.com:25: <b>refused</b>")
 	b.sees("[aria-label=Apps] tr", "2/3 ready")
@@ -106,7 +107,7 @@ func TestOverviewShowsCrashLoop(t *testing.T) {
 	b.until("the tab's title to show the problem", `document.title.includes("shop/mail is down") && document.getElementById("icon").dataset.level === "error"`)
 
 	// One click opens the child, and another removes it.
-	b.press("shop/mail is crashing")
+	b.press("shop/mail is down")
 	b.sees(".log", "cannot reach smtp.example.com:25: <b>refused</b>")
 	b.press("Remove")
 	b.sees("dialog", "its spec, names and checkpoint are deleted")

@@ -67,7 +67,7 @@ func TestOutputIsEscaped(t *testing.T) {
 	b := open(t, c.page("n1"))
 	const shown = `ERROR \x07cannot bind \u202edesrever <b>x</b>`
 	b.sees(".problem .why", "exit status 1. Last output: "+shown)
-	b.press("shop/odd is crashing")
+	b.press("shop/odd is down")
 	b.sees(".exit pre", "loaded 99% "+shown)
 	b.sees(".log", "loaded 99% "+shown)
 

@@ -52,7 +52,7 @@ func TestScreenshots(t *testing.T) {
 	b.sees(".intensity.full", "5/5")
 	b.awaitIdleNodes()
 	b.picture("overview")
-	b.press("shop/mail is crashing")
+	b.press("shop/mail is down")
 	b.sees(".log", "cannot reach")
 	b.sees(".runs", "crashed: exit status 1")
 	if err := c.Node("n3").Kill(); err != nil {
@@ -62,7 +62,7 @@ func TestScreenshots(t *testing.T) {
 	b.sees("main", "Node n3 is down")
 	b.until("its children to run elsewhere", `document.querySelectorAll('.chip.ok').length === 8`)
 	b.sees(".lost-nodes", "Slowest recovery")
-	b.sees("h1", "shop/mail is down, and 2 more problems") // the exporter of n3 is neither a problem nor expected to move
+	b.sees("h1", "shop/mail is down, and 1 more problem") // the exporter of n3 is neither a problem nor expected to move
 	b.awaitIdleNodes()
 	b.picture("lost")
 

@@ -40,11 +40,13 @@ func (c *testCluster) webhook() func() []string {
 
 var problemLine = regexp.MustCompile(`(critical|warning): .*`)
 
+var asShown = strings.NewReplacer("`", "", "no_available_node", "no node can run it")
+
 // isShownAs reports whether the dashboard's line has the severity of a line of status, and the same text after the
 // part that its title replaces.
 func isShownAs(shown, status string) bool {
 	severity, detail, _ := strings.Cut(shown, ": ")
-	return detail != "" && strings.HasPrefix(status, severity) && strings.HasSuffix(strings.ReplaceAll(status, "`", ""), detail)
+	return detail != "" && strings.HasPrefix(status, severity) && strings.HasSuffix(asShown.Replace(status), detail)
 }
 
 // The test takes the minute after which a problem is posted.

@@ -60,3 +60,9 @@ func TestKeysAreShownAndFoundByTheirText(t *testing.T) {
 	b.visit("children?q=example.com")
 	b.sees(".rows", `"<b>ä@example.com"`)
 }
+
+// openSearch presses the button, whose text includes its shortcut on a wide screen.
+func (b *tab) openSearch() {
+	b.t.Helper()
+	b.until("to open the search", `((e) => e && (e.click(), true))(document.querySelector("button.find"))`)
+}

@@ -14,9 +14,10 @@ import { inTree, keyOf, store, workers } from "./store.js";
 /**
  * Returns a button for the operation op with the path parameters args. done is the success message,
  * or a function of the response. input(overrides) creates the dialog's form: {fields, ready, options, plan}.
- * perform(write, overrides), if given, sends the requests and returns the response.
+ * perform(write, overrides), if given, sends the requests and returns the response. app is a path in the app that
+ * it changes. An action that comes and goes with its target's status is disabled instead, so that no other moves.
  */
-export function action({ op, args, label, target, text, danger, dismiss, done, perform, input = () => ({}) }) {
+export function action({ op, args, app = args?.[0], label, target, text, danger, dismiss, done, perform, disabled, input = () => ({}) }) {
   const open = () => {
     const overrides = new Overrides(op);
     const { fields, ready, options = () => ({}), plan } = input(overrides);
@@ -24,7 +25,7 @@ export function action({ op, args, label, target, text, danger, dismiss, done, p
     const run = async (write) => {
       try {
         const result = await (perform ?? send)(write, overrides.chosen);
-        return typeof done === "function" ? done(result) : done;
+        return typeof done === "function" ? await done(result) : done;
       } catch (error) {
         if (error instanceof APIError) plan?.restart(); // otherwise the outcome is unknown, and a retry must be identical
         throw error.code === "etag_mismatch" ? new Error("Nothing was done, because the app has changed. Review the updated plan.") : overrides.offerFor(error);
@@ -39,7 +40,7 @@ export function action({ op, args, label, target, text, danger, dismiss, done, p
       ],
     });
   };
-  return can(op) && button(label, open, { class: danger && "danger", disabled: isStale() });
+  return can(op, app) && button(label, open, { class: danger && "danger", disabled: disabled || isStale() });
 }
 
 /** Returns the button for a rolling restart of a supervisor, or of one of its sets. */
@@ -47,7 +48,7 @@ export function restartAction(supervisor, set) {
   const target = set ? `${supervisor}/${set}` : supervisor;
   const op = "restart-supervisor";
   return action({
-    op, label: "Restart", target,
+    op, app: supervisor, label: "Restart", target,
     text: "The running children restart in batches. The rollout stops if a restarted child fails.",
     perform: (write, overrides) => write(op, [supervisor], { body: JSON.stringify({ set, ...overrides }) }),
     done({ total, done, skipped }) {
@@ -89,11 +90,11 @@ export function childActions(c) {
   return [
     !c.schedule && action({ ...common, op: "restart-child", label: ["stopped", "exited"].includes(c.status) ? "Start" : "Restart",
       text: "The child starts on the node that its selector chooses. Siblings are not affected, and this does not count toward the restart intensity.",
-      done: (result) => `${target} is running${result.node ? ` on ${result.node}` : ""}` }),
-    c.status !== "stopped" && action({ ...common, op: "stop-child", label: "Stop", done: `${target} stopped`,
+      done: (result) => `${target} is ${result.status ?? "running"}${result.node ? ` on ${result.node}` : ""}` }),
+    action({ ...common, op: "stop-child", label: "Stop", disabled: c.status === "stopped", done: `${target} stopped`,
       text: c.schedule ? "The active run is cancelled and the schedule is paused until you resume it."
         : "The child stays stopped until it is started again. Nothing is deleted, and its siblings keep running." }),
-    c.status === "running" && c.behavior === "exec" && action({ ...common, op: "signal-child", label: "Signal", input: signalChoice,
+    c.behavior === "exec" && action({ ...common, op: "signal-child", label: "Signal", disabled: c.status !== "running", input: signalChoice,
       text: "The signal goes to the command's main process. If the command exits, its restart policy applies.", done: `Signal sent to ${target}` }),
     !c.per_node && action({ ...common, op: "terminate-child", label: "Remove", danger: true, done: `${target} removed`,
       text: "The child is stopped, and its spec, names and checkpoint are deleted, with all state that is saved below it. This cannot be undone." }),

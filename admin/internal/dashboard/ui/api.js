@@ -1,6 +1,6 @@
 // The HTTP client. URLs are relative to the page, so the dashboard works under a proxy's sub-path.
 
-import { store } from "./store.js";
+import { appOf, store } from "./store.js";
 
 const tokenKey = "supnode.token";
 const readTimeout = 10_000;
@@ -61,10 +61,18 @@ export async function getAll(path, query) {
   return items;
 }
 
-/** Reports whether the node has an OpenAPI operation and the user's role allows it. */
-export function can(id) {
+/** Reports whether the token is limited to apps. */
+export const isLimited = () => store.access.scope !== undefined;
+
+/** Returns why the token can only read the app that contains a supervisor, child or volume, or undefined. */
+export const lockOf = (name) => store.access.locked?.find((lock) => lock.app === appOf(name))?.reason;
+
+/** Reports whether the node has an OpenAPI operation and the token allows it. A change also names its target. */
+export function can(id, target = "") {
   const operation = store.operations.get(id);
-  return operation !== undefined && roles.indexOf(store.access.role) >= roles.indexOf(operation.role);
+  if (operation === undefined) return false;
+  if (isLimited()) return (store.access.operations ?? []).includes(id) && lockOf(target) === undefined;
+  return roles.indexOf(store.access.role) >= roles.indexOf(operation.role);
 }
 
 /** Sends an OpenAPI operation. args are its path parameters, in order. */

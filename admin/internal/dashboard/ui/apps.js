@@ -9,7 +9,7 @@ import { hasFailed, isStale, kindLevel, supervisorStatusOf } from "./health.js";
 import { resource } from "./poll.js";
 import { routeLink, traffic } from "./ports.js";
 import { link } from "./routes.js";
-import { commandOf, inTree, isTopLevel, memo, store, workers } from "./store.js";
+import { appOf, commandOf, inTree, isTopLevel, memo, store, workers } from "./store.js";
 import { table } from "./table.js";
 import { sizeOf } from "./volumes.js";
 
@@ -23,7 +23,7 @@ const ownedBy = (s, list) => list.filter((item) => inTree(item.supervisor, s.nam
 const addresses = (s) => [...ownedBy(s, store.routes).filter((r) => !r.redirects_to).map(routeLink), ...ownedBy(s, store.ports).map((p) => h("code", {}, p.listen))];
 
 const versionOf = (c) => commandOf(c).image ?? commandOf(c).bundle;
-const versioned = memo(() => Map.groupBy(workers().filter(versionOf), (c) => c.supervisor.split("/", 1)[0]), () => store.children);
+const versioned = memo(() => Map.groupBy(workers().filter(versionOf), (c) => appOf(c.supervisor)), () => store.children);
 
 /** Lists each image or bundle with its users. During a rollout, a set appears with both versions. */
 const versions = (s, shorten = (version) => version) => [...Map.groupBy(versioned().get(s.name) ?? [], versionOf)]
@@ -35,7 +35,7 @@ function requests(s) {
   const routes = ownedBy(s, store.routes);
   const sum = (field) => routes.reduce((n, r) => n + (r[field] ?? 0), 0);
   const label = isStale() ? "unknown" : traffic({ requests: sum("requests"), failed: sum("failed") });
-  return routes.length > 0 && (routes.some((r) => r.failure) ? badge({ level: kindLevel("route_failing"), label }) : label);
+  return routes.length > 0 && (!isStale() && routes.some((r) => r.failure) ? badge({ level: kindLevel("route_failing"), label }) : label);
 }
 
 function rolloutNote({ rollout, mixed_versions: mixed, apply_failed: failed }) {
@@ -58,7 +58,7 @@ export const adviceList = (supervisors) => !isStale()
   && supervisors.flatMap((s) => s.advice ?? []).slice(0, maxInSummary).map((text) => h("p", { class: "muted advice" }, withCode(capitalize(text))));
 
 export function appList() {
-  const all = [...store.supervisors.values()].filter((s) => isTopLevel(s) && (s.status !== "stopped" || hasFailed(s)));
+  const all = [...store.supervisors.values()].filter((s) => isTopLevel(s) && (s.status !== "stopped" || hasFailed(s) || s.maintenance));
   return section("Apps", h("a", { href: link.children() }, "All children"),
     all.length > 0 ? table("Apps", columns, all.sort((a, b) => (a.name < b.name ? -1 : 1)).slice(0, maxApps), (s) => s.name)
       : nothing("No apps are running. ", can("apply-manifest") && h("a", { href: link.editor() }, "Apply a manifest")),
@@ -78,7 +78,7 @@ function lastDeploy({ rollout, mixed_versions: mixed, apply_failed: failed, star
 const volumeLine = (v) => [h("a", { href: link.volumes(), class: "name" }, v.name), v.node && [" on ", nodeLink(v.node)],
   sizeOf(v) !== undefined && `, ${bytes(sizeOf(v))}`, v.problem && withCode(`: ${v.problem}`)];
 
-const backupLine = (b) => [h("a", { href: link.backups(), class: "name" }, b.name.split("/")[1]), " ", backupState(b), b.last && ` ${when(b.last)}`];
+const backupLine = (b, status) => [h("a", { href: link.backups(), class: "name" }, b.name.split("/")[1]), " ", backupState(b, status), b.last && ` ${when(b.last)}`];
 
 /** Returns a function that renders the summary of the app with this name. */
 export function appSummary(name, signal) {
@@ -94,6 +94,6 @@ export function appSummary(name, signal) {
       ["Last deploy", lastDeploy(s, history.value?.revisions?.at(-1))],
       ["Last minute", requests(s)],
       ["Volumes", volumes.error ? "unknown" : lines(ownedBy(s, volumes.value?.volumes ?? []).map(volumeLine))],
-      ["Last backup", backups.error ? "unknown" : saved.length > 0 && [lines(saved.map(backupLine)), muted(withCode(backups.value.problem))]]);
+      ["Last backup", backups.error ? "unknown" : saved.length > 0 && [lines(saved.map((b) => backupLine(b, backups.value))), muted(withCode(backups.value.problem))]]);
   };
 }

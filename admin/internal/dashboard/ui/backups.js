@@ -13,16 +13,19 @@ import { sorted, table } from "./table.js";
 
 const maxRows = 200;
 
-export function backupState(b) {
+export function backupState(b, { repository }) {
   if (b.method === "off") return muted("Off");
   if (b.final) return muted("Final");
   if (b.overdue) return badge({ level: kindLevel("backup_overdue"), label: "Overdue" });
   if (b.failure) return badge({ level: kindLevel("backup_failed"), label: "Failed" });
-  return b.last ? badge({ level: "ok", label: "OK" }) : badge({ level: kindLevel("backup_missing"), label: "None yet" });
+  if (b.last) return badge({ level: "ok", label: "OK" });
+  // The status describes a volume's current copy. The repository may have backups from before a restore, a move or an import.
+  const label = b.replaced?.length > 0 ? "Restored; new backup due" : repository && b.name.includes("/") ? "Due for this copy" : "None yet";
+  return badge({ level: kindLevel("backup_missing"), label });
 }
 
 const runAction = (b) => action({
-  op: "run-backup", label: b.name === "prune" ? "Prune" : "Back up", target: b.name === "prune" ? "old backups" : b.name, done: `${b.name} is done`,
+  op: "run-backup", app: b.name, label: b.name === "prune" ? "Prune" : "Back up", target: b.name === "prune" ? "old backups" : b.name, done: `${b.name} is done`,
   text: b.method === "pause" ? "The children that have the volume are paused while it is copied." : "No child is interrupted.",
   input: () => ({ options: () => ({ query: { name: b.name } }) }),
 });
@@ -55,7 +58,7 @@ function restoreInput(volume, overrides) {
 }
 
 const restoreAction = (b) => action({
-  op: "restore-volumes", label: "Restore", target: b.name, danger: true, done: `${b.name} was restored`, input: (overrides) => restoreInput(b.name, overrides),
+  op: "restore-volumes", app: b.name, label: "Restore", target: b.name, danger: true, done: `${b.name} was restored`, input: (overrides) => restoreInput(b.name, overrides),
   text: "The restored data lacks all later writes. The former copy stays on its disk.",
 });
 
@@ -63,7 +66,7 @@ function taskLine(t) {
   const target = `the ${t.action} of ${t.name ?? "all volumes"}`;
   const state = t.cancelled ? "Cancelled" : t.waiting ? "Waiting" : "Running";
   return h("p", {}, `${state}: ${target}, since ${clock(t.since)} `, !t.cancelled && action({
-    op: "cancel-backups", label: "Cancel", dismiss: "Keep it", target, done: `Cancelled ${target}`,
+    op: "cancel-backups", app: t.name, label: "Cancel", dismiss: "Keep it", target, done: `Cancelled ${target}`,
     text: t.action === "restore" ? "No volume is replaced, and the children that it has stopped start again." : "A backup that is due is tried again later.",
     input: () => ({ options: () => ({ query: { id: t.id } }) }),
   }));
@@ -71,11 +74,11 @@ function taskLine(t) {
 
 const columns = (status) => [
   { id: "name", title: "Name", value: (b) => b.name, cell: (b) => b.name },
-  { title: "State", cell: backupState },
+  { title: "State", cell: (b) => backupState(b, status) },
   { title: "Method", cell: (b) => b.method },
   { id: "last", title: "Last success", value: (b) => b.last ?? "", cell: (b) => b.last && clock(b.last) },
   { id: "size", title: "Size", numeric: true, value: (b) => b.size ?? 0, cell: (b) => b.size && bytes(b.size) },
-  { title: "Last error", cell: (b) => b.failure && [withCode(sanitize(b.failure)), b.output && `: ${sanitize(b.output)}`] },
+  { title: "Last error", cell: (b) => b.failure && b.method !== "off" && [withCode(sanitize(b.failure)), b.output && `: ${sanitize(b.output)}`] },
   { title: "Actions", cell: (b) => [!status.problem && b.method !== "off" && runAction(b), status.repository && b.name.includes("/") && restoreAction(b)] },
 ];
 

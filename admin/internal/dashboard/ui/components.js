@@ -37,8 +37,17 @@ export const linkButton = (label, href) => h("a", { key: label, class: "button",
 export const muted = (...text) => h("span", { class: "muted" }, text);
 export const abbreviated = (name) => h("code", { title: name }, name.replace(/(sha256:\w{12})\w+/, "$1"));
 
-/** Shows the commands in a message of the server, which are between backticks, as code. */
-export const withCode = (text = "") => text.split(/`([^`\n]+)`/).map((part, i) => (i % 2 === 1 ? h("code", {}, part) : part));
+// The reason why a child waits begins with one of these error codes.
+const pendingCodes = {
+  no_available_node: "no node can run it", behavior_not_found: "no node has its behavior", selector_not_registered: "its selector is not registered",
+};
+const pendingCode = new RegExp(`\\b(${Object.keys(pendingCodes).join("|")})\\b`, "g");
+
+/** Replaces the error codes in a message of the server with words. */
+export const inWords = (text) => text.replace(pendingCode, (code) => pendingCodes[code]);
+
+/** Shows a message of the server. Its commands, which are between backticks, become code. */
+export const withCode = (text = "") => text.split(/`([^`\n]+)`/).map((part, i) => (i % 2 === 1 ? h("code", {}, part) : inWords(part)));
 
 export const empty = (...text) => h("p", { class: "empty" }, text);
 
@@ -64,7 +73,8 @@ export const pageHeader = (kind, title, ...actions) => h("header", { class: "tit
 export const section = (title, tools, ...content) => h("section", { key: title, "aria-label": title },
   h("div", { class: "head" }, h("h2", {}, title), tools), content);
 
-export const notFound = (what) => [pageHeader("", isStale() ? `${what}: status unknown` : `${what} not found`), h("p", {}, h("a", { href: link.overview() }, "Back to the overview"))];
+export const backToOverview = h("p", {}, h("a", { href: link.overview() }, "Back to the overview"));
+export const notFound = (what) => [pageHeader("", isStale() ? `${what}: status unknown` : `${what} not found`), backToOverview];
 
 export function errorMessage(error) {
   if (!error) return "";

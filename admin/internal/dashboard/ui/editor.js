@@ -1,8 +1,8 @@
 // The manifest editor: edit YAML, preview the changes, and apply exactly what was previewed.
 // The server does all conversions, and manifests stay text here, so no field or digit is lost.
 
-import { APIError, call, can, send, unlessMissing, writer } from "./api.js";
-import { button, errorMessage, linkButton, pageHeader, section, supervisorLink } from "./components.js";
+import { APIError, call, can, lockOf, send, unlessMissing, writer } from "./api.js";
+import { button, errorMessage, linkButton, pageHeader, section, supervisorLink, withCode } from "./components.js";
 import { showToast, withWarnings } from "./dialog.js";
 import { isApplicable, planDetails, precondition } from "./diff.js";
 import { h } from "./dom.js";
@@ -156,6 +156,7 @@ class Editor {
   render() {
     const header = pageHeader(this.name && ["Manifest of ", supervisorLink(this.name)], this.title);
     if (!can("apply-manifest")) return [header, h("p", {}, "Editing manifests requires the operator role.")];
+    if (lockOf(this.name ?? "")) return [header, h("p", {}, withCode(`Your token can only read this app: ${lockOf(this.name)}`))];
     const { text, plan } = this;
     const disabled = this.busy !== "" || isStale();
     const target = store.supervisors.get(this.target());

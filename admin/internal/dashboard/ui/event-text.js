@@ -1,13 +1,13 @@
 // Describes events as sentences with links.
 
-import { childLink, nodeLink, supervisorLink } from "./components.js";
+import { childLink, inWords, nodeLink, supervisorLink } from "./components.js";
 import { failovers } from "./failovers.js";
 import { childCount, count, duration, exitCause, exitVerbs, humanize, number, parseDuration, preciseDuration, sanitize } from "./format.js";
 import { failureReason, runLevel } from "./health.js";
 
 const subject = (e) => (e.child ? childLink(e.supervisor, e.child) : e.supervisor ? supervisorLink(e.supervisor) : nodeLink(e.node));
 const onNode = (e) => e.node && [" on ", nodeLink(e.node)];
-const suffix = (text) => text && `: ${sanitize(text)}`;
+const suffix = (text) => text && `: ${inWords(sanitize(text))}`;
 const nodeEvent = (text) => (e) => ["Node ", nodeLink(e.node), ` ${text}`];
 const childEvent = (text) => (e) => [subject(e), ` ${text}`, onNode(e)];
 
@@ -42,8 +42,10 @@ const types = {
   leader_changed: ["busy", (e) => [nodeLink(e.leader), ` became the leader in term ${e.term}`]],
   restart_intensity_exceeded: ["error", (e) => [subject(e),
     ` exceeded ${count(e.max_restarts ?? 0, "restart")} in ${duration(parseDuration(e.within))}`, e.child && "; the next restart is delayed"]],
-  change_requested: ["busy", (e) => [`${sanitize(e.by)} requested ${humanize(e.reason)} `, subject(e)]],
+  change_requested: ["busy", (e) => [`${sanitize(e.by)} requested ${requests[e.reason] ?? humanize(e.reason)} `, subject(e)]],
 };
+
+const requests = { maintenance_on: "maintenance of", maintenance_off: "the end of the maintenance of" };
 
 function recovery(e) {
   const failure = failovers().byEvent.get(e.id);

@@ -2,8 +2,10 @@
 
 import { button, empty, errorMessage, icon, nothing, pageHeader, searchField, section } from "./components.js";
 import { h, textOf } from "./dom.js";
+import { EventFeed } from "./event-feed.js";
 import { describeEvent, levelOf } from "./event-text.js";
 import { clock } from "./format.js";
+import { remember } from "./position.js";
 import { param, setParam } from "./routes.js";
 import { notify, store } from "./store.js";
 import { loadOlderEvents } from "./sync.js";
@@ -14,16 +16,18 @@ export const eventRow = (e, props, extra) => h("li", { ...props, key: e.id, clas
 
 /** Returns a function that renders the newest events for which matches is true. */
 export function eventSection(matches) {
-  let limit = 20;
+  const feed = new EventFeed();
+  const shown = remember("shown events", { limit: 20 });
   const showMore = () => {
-    limit += 100;
+    shown.limit += 100;
     notify();
   };
   return () => {
-    const events = store.events.filter(matches);
-    return section("Events", "",
-      events.length === 0 ? nothing("No recent events.") : h("ol", { class: "events" }, events.slice(-limit).reverse().map((e) => eventRow(e))),
-      events.length > limit && button("Show more", showMore));
+    const events = feed.events().filter(matches);
+    return section("Events", "", feed.notice(matches),
+      events.length === 0 ? nothing("No recent events.")
+        : h("ol", { ...feed.props, class: "events" }, events.slice(-shown.limit).reverse().map((e) => eventRow(e))),
+      events.length > shown.limit && button("Show more", showMore));
   };
 }
 
@@ -46,11 +50,12 @@ function searchText(e) {
   return searchTexts.get(e);
 }
 
-function filteredEvents() {
+/** Returns the filter that the URL describes. */
+function currentFilter() {
   const selected = selectedCategories();
   const words = param("q").toLowerCase().split(/\s+/).filter(Boolean);
-  return store.events.filter((e) => (selected.length === 0 || selected.some((name) => categories[name].matches(e)))
-    && words.every((word) => searchText(e).includes(word))).reverse();
+  return (e) => (selected.length === 0 || selected.some((name) => categories[name].matches(e)))
+    && words.every((word) => searchText(e).includes(word));
 }
 
 function categoryButton([name, { label }]) {
@@ -64,24 +69,37 @@ export function eventsView([text], signal) {
   if (text && !param("q")) setParam("q", text); // links from earlier versions
   let list;
   let events;
-  let older = {};
+  let failure;
+  const feed = new EventFeed();
   signal.addEventListener("abort", () => list?.destroy());
   const loadOlder = async () => {
-    older = await loadOlderEvents().then((n) => ({ exhausted: n === 0 }), (error) => ({ error }));
+    const known = store.events;
+    failure = undefined;
+    try {
+      while (store.hasOlderEvents && store.events[0] === known[0] && !signal.aborted) await loadOlderEvents();
+    } catch (error) {
+      failure = error;
+    }
     notify();
   };
+  const row = (e, i) => eventRow(e, { role: "listitem", "aria-posinset": i + 1, "aria-setsize": events.length });
+  const props = { ...feed.props, key: "list", role: "list", class: "rows events", "aria-label": "Events, newest first" };
   return {
     title: "Events",
     render() {
-      events = filteredEvents();
+      const matches = currentFilter();
+      events = feed.events().filter(matches).reverse();
       return [
         pageHeader("", "Events"),
         h("div", { class: "filters" }, searchField("Filter events"), Object.entries(categories).map(categoryButton)),
+        feed.notice(matches),
         events.length === 0 && nothing("No matching events."),
-        virtualList({ key: "list", role: "list", class: "rows events", "aria-label": "Events, newest first" },
-          (e, i) => eventRow(e, { role: "listitem", title: textOf(describeEvent(e)), "aria-posinset": i + 1, "aria-setsize": events.length }), (created) => (list = created)),
-        older.exhausted || store.events[0]?.id === 1 ? empty("No older events.") : button("Load older events", loadOlder),
-        errorMessage(older.error),
+        virtualList(props, { row, keyOf: (e) => e.id, wraps: true }, (created) => {
+          list = created;
+          feed.list = created.element;
+        }),
+        store.hasOlderEvents ? button("Load older events", loadOlder) : empty("No older events."),
+        errorMessage(failure),
       ];
     },
     afterRender: () => list.show(events),

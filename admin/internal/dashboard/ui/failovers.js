@@ -1,5 +1,6 @@
 // Statistics about node failures. The events say when children restarted, and only the current list says that one has not.
 
+import { isLimited } from "./api.js";
 import { eventKey, memo, store } from "./store.js";
 
 const history = memo(() => {
@@ -8,7 +9,7 @@ const history = memo(() => {
   const running = new Map(); // child → incarnation
   let lastID;
   for (const e of store.events) {
-    if (e.id !== lastID + 1) { // anything may have happened in a gap
+    if (e.id !== lastID + 1 && !isLimited()) { // anything may have happened in a gap, unless it only hides other apps
       awaited.clear();
       running.clear();
     }

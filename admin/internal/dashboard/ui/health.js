@@ -1,11 +1,12 @@
 // Displays the cluster's list of problems, and labels the states of children, supervisors and nodes. A level is
 // ok, busy, warn, error or idle. Only a critical problem in that list gives one of them the level error.
 
+import { isLimited } from "./api.js";
 import { h } from "./dom.js";
 import { age, capitalize, childCount, count, describeExit, duration, humanize, number, parseDuration, sanitize } from "./format.js";
 import { causesOfProblems } from "./lost-hosts.js";
 import { link } from "./routes.js";
-import { childrenOf, exitNodeOf, inTree, isTopLevel, keyOf, memo, store, workers } from "./store.js";
+import { appOf, childrenOf, exitNodeOf, inTree, isTopLevel, keyOf, memo, serviceOf, store, workers } from "./store.js";
 
 const recentCrash = 60_000; // the server's definition of "crashing"
 const electionGrace = 1500;
@@ -26,6 +27,9 @@ export const awaitsOwnNode = (c) => c.per_node && c.status === "pending" && ["do
 
 /** Returns a child's status as {label, level}. */
 export const statusOf = (c) => (isStale() ? unknown : problemOf(c) ?? { label: c.status, level: levels[awaitsOwnNode(c) ? "idle" : c.status] ?? "busy" });
+
+/** Returns the node of a child, also while it waits for its restart after a crash. */
+export const hostOf = (c) => c.node ?? (["backoff", "restarting"].includes(c.status) && c.last_exit ? exitNodeOf(c) : undefined);
 
 const problemsBy = (field) => memo(() => Map.groupBy(store.problems, (p) => p[field]), () => store.problems);
 const [byNode, byApp, bySubject, byKind] = ["node", "supervisor", "subject", "kind"].map(problemsBy);
@@ -56,18 +60,38 @@ export function drainOf(n) {
 
 export function supervisorStatusOf(s) {
   if (isStale()) return unknown;
-  const reported = worstLevel(byApp().get(s.name.split("/", 1)[0])?.filter((p) => isTopLevel(s) || inTree(p.subject, s.name)));
-  if (s.status === "stopped") return { label: hasFailed(s) ? "failed" : "stopped", level: reported ?? "idle" };
-  const counts = s.health;
-  const level = reported ?? (counts.desired === 0 ? "idle" : counts.ready < counts.desired ? "busy" : "ok");
+  const reported = worstLevel(byApp().get(appOf(s.name))?.filter((p) => isTopLevel(s) || inTree(p.subject, s.name)));
+  const note = s.maintenance ? ", in maintenance" : "";
+  if (s.status === "stopped") return { label: `${hasFailed(s) ? "failed" : "stopped"}${note}`, level: reported ?? "idle" };
+  const counts = countsOf(s);
+  const level = reported ?? (note ? "warn" : counts.desired === 0 ? "idle" : counts.ready < counts.desired ? "busy" : "ok");
   const scheduled = counts.desired + counts.stopped === 0 && childrenOf(s.name).filter((c) => c.schedule).length;
-  return { label: scheduled ? `${number(scheduled)} scheduled` : describeCounts(counts, "ready"), level };
+  return { label: `${scheduled ? `${number(scheduled)} scheduled` : describeCounts(counts, "ready")}${note}`, level };
+}
+
+const isReported = (subject, kind) => bySubject().get(subject)?.some((p) => p.kind === kind) ?? false;
+const isLooping = (c) => isReported(keyOf(c), "crash_loop");
+
+/** Reports whether a child is ready. It is not between two crashes of its own or of its restart group. */
+export const isReady = (c) => c.status === "running" && !c.unready && !isLooping(c)
+  && !(loopingApps().has(appOf(c.supervisor)) && isReported(serviceOf(c), "service_down"));
+
+const loopingApps = memo(() => new Set(byKind().get("crash_loop")?.map((p) => p.supervisor)), () => store.problems);
+const workersByApp = memo(() => Map.groupBy(workers(), (c) => appOf(c.supervisor)), () => store.children);
+
+/** Returns the workers in a supervisor's tree. */
+export const workersIn = (name) => workersByApp().get(appOf(name))?.filter((c) => inTree(c.supervisor, name)) ?? [];
+
+/** Returns the server's counts, which take a child in a crash loop for ready whenever it happens to run. */
+function countsOf({ name, health }) {
+  if (!loopingApps().has(appOf(name))) return health;
+  return { ...health, ready: Math.min(health.desired, workersIn(name).filter((c) => !c.schedule && isReady(c)).length) };
 }
 
 export const describeCounts = ({ ready, desired, stopped }, noun) => `${number(ready)}/${number(desired)} ${noun}${stopped ? `, ${number(stopped)} stopped` : ""}`;
 
 export const clusterCounts = memo(() => {
-  const all = [...store.supervisors.values()].filter(isTopLevel).map((s) => s.health);
+  const all = [...store.supervisors.values()].filter(isTopLevel).map(countsOf);
   return Object.fromEntries(["ready", "desired", "stopped"].map((name) => [name, all.reduce((sum, c) => sum + c[name], 0)]));
 });
 
@@ -86,6 +110,13 @@ export function problemOf(c) {
   return state && { ...state, level: worstLevel(subjectsOf(c).flatMap((subject) => bySubject().get(subject) ?? [])) ?? "warn" };
 }
 
+/** Reports whether a child has crashed with its current spec, and has not recovered yet. */
+export function showsCrash(c) {
+  const exit = c.last_exit;
+  if (!exit || exit.before_change || c.status === "stopped" || c.schedule || !isCrash(c, exit)) return false;
+  return c.status !== "running" || age(exit.at) <= recentCrash || isLooping(c);
+}
+
 function unusualState(c) {
   const exit = c.last_exit;
   if (c.hanging) return { label: "hanging", detail: "It was stopped, but its code has not returned. It cannot be replaced until then." };
@@ -100,9 +131,7 @@ function unusualState(c) {
     const [p] = bySubject().get(keyOf(c)) ?? [];
     return p && { label: humanize(p.kind), detail: capitalize(p.detail) };
   }
-  const crashed = exit && !exit.before_change && c.status !== "stopped" && isCrash(c, exit);
-  if (!crashed && (c.status !== "backoff" || exit?.reason === "normal")) return undefined;
-  if (c.status === "running" && age(exit.at) > recentCrash) return undefined;
+  if (!showsCrash(c) && (c.status !== "backoff" || exit?.reason === "normal")) return undefined;
   const isolated = c.status === "running" && !bySubject().has(keyOf(c)); // the label of a crash loop must not flap
   const label = levels[c.status] === "idle" ? "failed" : isolated ? "running after a crash" : "crashing";
   return { label, detail: capitalize(describeExit(exit)), output: exit?.output };
@@ -110,21 +139,48 @@ function unusualState(c) {
 
 export const runLevel = (status) => ({ active: "busy", succeeded: "ok", cancelled: "idle", skipped: "warn", missed: "warn" })[status] ?? "error";
 
-/** Returns the list that supnode status prints, as {key, cause, app, subject, level, title, detail, href, since, crash}. */
+/**
+ * Returns the list that supnode status prints, as {key, kind, cause, app, subject, level, title, detail, href, since, crash}.
+ * The crash loops of a service and the shortfall that they cause become one entry.
+ */
 export const problems = memo(() => {
   if (isUnreachable()) return [];
   const unusual = workers().filter(unusualState).sort((a, b) => hasCrashed(a) - hasCrashed(b)); // a crash explains most, and the last entry wins
   const affected = new Map(unusual.flatMap((c) => subjectsOf(c).map((subject) => [subject, c])));
   const causes = causesOfProblems();
-  return store.problems.map((p, i) => {
-    const c = affected.get(p.subject) ?? store.children.get(p.subject);
+  const loops = Map.groupBy(byKind().get("crash_loop") ?? [], loopingService);
+  const hasShortfall = (service) => shortfallKinds.some((kind) => isReported(service, kind));
+  return store.problems.flatMap((p, i) => {
+    const subject = p.kind === "crash_loop" ? loopingService(p) : p.subject;
+    const merged = p.kind === "crash_loop" || shortfallKinds.includes(p.kind) ? loops.get(subject) ?? [] : [];
+    if (p.kind === "crash_loop" && (hasShortfall(subject) || p !== merged[0])) return [];
+    const c = store.children.get(merged[0]?.subject) ?? affected.get(p.subject) ?? store.children.get(p.subject);
     const n = store.nodes.get(p.node);
     return {
-      key: i, cause: causes[i], app: p.supervisor, subject: p.subject, level: worstLevel([p]), title: p.title, detail: detailOf(p),
+      key: i, kind: p.kind, cause: causes[i], app: p.supervisor, subject: p.subject, level: worstLevel([p]),
+      title: p.kind === "crash_loop" && merged.length > 1 ? `${subject} is crashing` : p.title,
+      detail: merged.length > 0 ? describeLoops(p, merged, c) : detailOf(p),
       href: pageOf(p, c), since: n?.status === "up" ? undefined : n?.since, crash: describeCrash(store.supervisors.get(p.subject), c),
     };
   });
 });
+
+const shortfallKinds = ["service_down", "degraded"];
+
+/** Returns the subject of the shortfall that a crash loop can cause. */
+function loopingService({ subject }) {
+  const c = store.children.get(subject);
+  if (!c) return subject;
+  return store.supervisors.get(c.supervisor)?.strategy === "simple_one_for_one" ? c.supervisor : serviceOf(c);
+}
+
+/** Describes the crash loops that a problem stands for. c is the child of the first. */
+function describeLoops(p, [first, ...others], c) {
+  const who = others.length > 0 ? `${c.id} and ${count(others.length, "other replica")} are` : `${c?.id ?? first.subject} is`;
+  const text = p === first && others.length === 0 ? detailOf(first) : `${who} in a crash loop: ${detailOf(first)}`;
+  const hasOtherCause = p !== first && !p.detail.includes(": last exit of "); // such as a replica without a node
+  return hasOtherCause && p.subject !== first.subject ? `${detailOf(p)}; ${text}` : text;
+}
 
 /** Returns the problems of a supervisor's tree. */
 export const problemsOf = (name) => problems().filter((p) => p.app === name || (p.app && p.subject && inTree(p.subject, name)));
@@ -169,9 +225,12 @@ export function headline() {
   if (isUnreachable()) return { level: "warn", title: `${store.status.node ?? "The node"} is ${store.error.problem?.code ? "unavailable" : "unreachable"}` };
   if (!store.loaded) return { level: "idle", title: "Not connected" };
   const all = problems();
+  // The list may take a while to say so.
+  if (isLeaderless() && !byKind().has("no_leader")) return { level: "error", title: `${store.status.node} cannot reach a leader` };
   const worst = all.find((p) => p.level === "error") ?? all[0];
   if (worst) return { level: worst.level, title: all.length === 1 ? worst.title : `${worst.title}, and ${count(all.length - 1, "more problem")}` };
   if (isStale() || !store.problemsKnown) return { level: "idle", title: "Looking for problems" };
   const { ready, desired } = clusterCounts();
-  return ready < desired ? { level: "busy", title: `${childCount(desired - ready)} not ready` } : { level: "ok", title: "Cluster is healthy" };
+  if (ready < desired) return { level: "busy", title: `${childCount(desired - ready)} not ready` };
+  return { level: "ok", title: isLimited() ? "Your apps are healthy" : "Cluster is healthy" };
 }

@@ -1,6 +1,6 @@
 // Finds the problems that a lost host causes, so that the overview can list them under that host.
 
-import { commandOf, keyOf, lastNodeOf, store, workers } from "./store.js";
+import { appOf, commandOf, keyOf, lastNodeOf, serviceOf, store, workers } from "./store.js";
 
 const lossKinds = ["node_down", "server_down"];
 const childKinds = ["disconnected", "service_down", "degraded", "crash_loop", "slow_start", "job_waiting", "job_overdue"];
@@ -9,8 +9,6 @@ const trafficKinds = ["route_failing", "route_failed", "port_failing"];
 
 // A server that only lags is not lost, and its other problems are more likely causes than effects.
 const isLoss = (p) => lossKinds.includes(p.kind) && ["down", "left"].includes(store.nodes.get(p.node)?.status);
-const serviceOf = (c) => `${c.supervisor}/${c.replica_of ?? c.id}`;
-const appOf = (c) => c.supervisor.split("/", 1)[0];
 
 /** Returns, for each problem of the store, the index of the host's problem that explains it, or undefined. */
 export function causesOfProblems() {
@@ -27,7 +25,7 @@ export function causesOfProblems() {
     for (const subject of [keyOf(c), serviceOf(c), c.supervisor]) children.set(subject, host);
     if (down.has(serviceOf(c))) {
       outages.set(serviceOf(c), host);
-      apps.set(appOf(c), host);
+      apps.set(appOf(c.supervisor), host);
     }
   }
   return store.problems.map((p) => {
@@ -42,6 +40,6 @@ export function causesOfProblems() {
 function awaitedHosts(c, volumes) {
   if (c.status === "disconnected") return [c.node];
   if (c.status !== "pending") return [];
-  const ofVolumes = (commandOf(c).volumes ?? []).map((mount) => volumes.get(`${appOf(c)}/${mount.split(":", 1)[0]}`));
+  const ofVolumes = (commandOf(c).volumes ?? []).map((mount) => volumes.get(`${appOf(c.supervisor)}/${mount.split(":", 1)[0]}`));
   return [...ofVolumes, c.selector?.node, lastNodeOf(c)];
 }

@@ -1,12 +1,12 @@
 import { nodeActions } from "./actions.js";
-import { get } from "./api.js";
+import { get, isLimited } from "./api.js";
 import { badge, childLink, facts, notFound, pageHeader, section, withCode } from "./components.js";
 import { h } from "./dom.js";
 import { eventSection } from "./events.js";
 import { bytes, childCount, parseDuration, preciseDuration, since } from "./format.js";
 import { drainOf, isStale, nodeStatusOf } from "./health.js";
 import { resource } from "./poll.js";
-import { store } from "./store.js";
+import { store, workers } from "./store.js";
 import { ChildTable } from "./tree.js";
 import { hostMeters, usageTotal } from "./usage.js";
 
@@ -28,11 +28,11 @@ export function nodeView([name], signal) {
         pageHeader("Node", name, nodeActions(n)),
         h("p", { class: "status-line" }, badge(nodeStatusOf(n)), !isStale() && !drain?.finished && ` ${since(n.since)}`),
         drain && h("p", { class: "drain" }, drain.finished && "The drain has finished. ", `${name} is ${drain.text}.`,
-          !drain.finished && wait?.reason && ` Waiting for ${wait.child ?? "a supervisor"}: ${wait.reason}.`),
+          !drain.finished && wait?.reason && withCode(` Waiting for ${wait.child ?? "a supervisor"}: ${wait.reason}.`)),
         volumes?.length > 0 && h("p", { class: "warning" }, `A drain does not move volumes, and ${name} has the only current copy of ${volumes.join(", ")}.`),
         facts(
           ["Role", n.role === "agent" ? "agent" : `server${isStale() || n.status === "down" ? "" : ` (${n.role})`}`],
-          ["Children", isStale() ? "unknown" : childCount(n.child_count)],
+          ["Children", isStale() ? "unknown" : childCount(isLimited() ? workers().filter((c) => c.node === name).length : n.child_count)],
           ["Host", host(name)],
           ["Usage", usage()],
           ["Memory", memory && `${bytes(memory.reserved_bytes)} reserved, ${bytes(Math.max(0, memory.capacity_bytes - memory.reserved_bytes))} free`],

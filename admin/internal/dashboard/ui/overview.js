@@ -4,6 +4,7 @@ import { rebalanceAction } from "./actions.js";
 import { appList } from "./apps.js";
 import { icon, muted, section } from "./components.js";
 import { h } from "./dom.js";
+import { EventFeed } from "./event-feed.js";
 import { summarize } from "./event-text.js";
 import { eventRow } from "./events.js";
 import { failovers } from "./failovers.js";
@@ -13,12 +14,13 @@ import { NodeCards } from "./node-cards.js";
 import { portSection } from "./ports.js";
 import { problemList } from "./problems.js";
 import { link } from "./routes.js";
-import { memo, store } from "./store.js";
+import { store } from "./store.js";
 
 const limit = 12; // rows in each list
 
 export function overviewView(_, signal) {
   const cards = new NodeCards(signal);
+  const feed = new EventFeed();
   return {
     render() {
       const { title, level } = headline();
@@ -28,7 +30,7 @@ export function overviewView(_, signal) {
         appList(),
         section("Nodes", rebalanceAction(), !isStale() && failoverSummary(), cards.render()),
         portSection(store.ports.slice(0, limit)),
-        recentEvents(),
+        recentEvents(feed),
       ];
     },
     afterRender: (root) => cards.afterRender(root),
@@ -54,9 +56,15 @@ function failoverSummary() {
       : !allowsDuplicates && `No duplicates recorded in ${count(starts, "start")}.`);
 }
 
-const recent = memo(() => summarize(store.events, limit), () => store.events);
+const summaries = new WeakMap(); // by list of events
 
-const recentEvents = () => section("Recent events", h("a", { href: link.events() }, "All events"),
-  h("ol", { class: "recent" }, recent().map(({ event, children, times, since: first }) => eventRow(event, {}, muted(children.size > 1
-    ? `, and ${number(children.size - 1)} more in ${event.supervisor}`
-    : times > 1 && !event.attempt && `, ${number(times)} times since ${clock(first)}`)))));
+function recentEvents(feed) {
+  const events = feed.events();
+  if (!summaries.has(events)) summaries.set(events, summarize(events, limit));
+  return section("Recent events", h("a", { href: link.events() }, "All events"), feed.notice(),
+    h("ol", { ...feed.props, class: "recent" }, summaries.get(events).map(summaryRow)));
+}
+
+const summaryRow = ({ event, children, times, since: first }) => eventRow(event, {}, muted(children.size > 1
+  ? `, and ${number(children.size - 1)} more in ${event.supervisor}`
+  : times > 1 && !event.attempt && `, ${number(times)} times since ${clock(first)}`));

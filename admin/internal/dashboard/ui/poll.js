@@ -36,16 +36,23 @@ export async function poll(interval, signal, task) {
   }
 }
 
-/** Returns an object that holds the latest result of load as either value or error. */
+/**
+ * Returns an object that holds the latest result of load as either value or error. While the connection is lost, it
+ * has only that error, because its own request may hang for much longer.
+ */
 export function resource(interval, signal, load) {
-  const latest = {};
+  let latest = {};
   poll(interval, signal, async () => {
     try {
-      Object.assign(latest, { value: await load(), error: undefined });
+      latest = { value: await load() };
     } catch (error) {
-      Object.assign(latest, { value: undefined, error });
+      latest = { error };
     }
     notify();
   });
-  return latest;
+  const current = () => (store.connection === "lost" ? { error: store.error } : latest);
+  return {
+    get value() { return current().value; },
+    get error() { return current().error; },
+  };
 }

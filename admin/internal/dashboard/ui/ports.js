@@ -3,9 +3,9 @@
 import { badge, childLink, section, withCode } from "./components.js";
 import { h } from "./dom.js";
 import { count, number, parseDuration } from "./format.js";
-import { isStale, kindLevel } from "./health.js";
+import { isReady, isStale, kindLevel } from "./health.js";
 import { link } from "./routes.js";
-import { childrenOf, store } from "./store.js";
+import { appOf, childrenOf, store } from "./store.js";
 import { table } from "./table.js";
 
 const maxNamedNodes = 4;
@@ -23,7 +23,7 @@ function listeners({ nodes }) {
 // The list of children is more recent than that of ports.
 function readiness({ supervisor, child }) {
   if (isStale()) return { level: "idle", label: "unknown" };
-  const ready = childrenOf(supervisor).filter((c) => [c.id, c.replica_of].includes(child) && c.status === "running" && !c.unready).length;
+  const ready = childrenOf(supervisor).filter((c) => [c.id, c.replica_of].includes(child) && isReady(c)).length;
   return { level: ready > 0 ? "ok" : "warn", label: String(ready) };
 }
 
@@ -42,11 +42,17 @@ export const routeLink = (r) => h("a", { href: r.url, rel: "noreferrer", class: 
 export const traffic = ({ requests = 0, failed, latency }) => [count(requests, "request"), failed && `${number(failed)} failed`,
   latency && `${number(Math.ceil(parseDuration(latency)))} ms on average`].filter(Boolean).join(", ");
 
+function routeState(r) {
+  if (isStale()) return readiness(r);
+  if (store.supervisors.get(appOf(r.supervisor))?.maintenance) return { level: "warn", label: "maintenance" };
+  return r.failure ? { level: kindLevel("route_failing"), label: "failing" } : readiness(r);
+}
+
 const routeColumns = [
   { title: "URL", cell: routeLink },
   { title: "Target", cell: target },
-  { title: "Ready", cell: (r) => badge(r.failure ? { level: kindLevel("route_failing"), label: "failing" } : readiness(r)) },
-  { title: "Last minute", cell: traffic },
+  { title: "Ready", cell: (r) => badge(routeState(r)) },
+  { title: "Last minute", cell: (r) => (isStale() ? "unknown" : traffic(r)) },
   { title: "Problems", cell: (r) => withCode([r.failure ?? [], r.problems ?? []].flat().join("; ")) },
 ];
 

@@ -2,15 +2,15 @@
 
 import { action, restartAction } from "./actions.js";
 import { can } from "./api.js";
-import { section } from "./components.js";
+import { errorMessage, section } from "./components.js";
 import { withWarnings } from "./dialog.js";
 import { isApplicable, planDetails, precondition } from "./diff.js";
 import { h } from "./dom.js";
 import { count, number } from "./format.js";
-import { awaitsOwnNode, isStale, problemOf } from "./health.js";
+import { awaitsOwnNode, hostOf, isReady, isStale, problemOf } from "./health.js";
 import { dryRun, Plan } from "./plan.js";
 import { link } from "./routes.js";
-import { childrenOf } from "./store.js";
+import { childrenOf, notify } from "./store.js";
 import { table } from "./table.js";
 
 function countInput(args, current, overrides) {
@@ -20,7 +20,7 @@ function countInput(args, current, overrides) {
   const plan = new Plan("scale-set", args, overrides, () => dryRun(body()));
   const oninput = (e) => {
     wanted = e.target.valueAsNumber;
-    plan.update();
+    isValid() ? plan.update() : notify();
   };
   const describe = (result) => {
     const removed = result.changes.filter((c) => c.action === "stop").length;
@@ -32,14 +32,14 @@ function countInput(args, current, overrides) {
     options: () => ({ body: body(), headers: precondition(plan.result) }),
     fields: () => [
       h("label", { class: "option" }, "Replicas", h("input", { type: "number", min: 0, required: true, ref: (e) => (e.value = current), oninput })),
-      isValid() && plan.render(describe),
+      isValid() ? plan.render(describe) : errorMessage(new Error("Enter a whole number of replicas, 0 or more.")),
     ],
   };
 }
 
 /** A rolling restart skips replicas that are down, so each is started by itself, as the CLI does. */
 const startAction = (target, replicas) => action({
-  op: "restart-child", label: "Start", target, text: "Every replica starts.", done: `${target}: ${number(replicas.length)} started`,
+  op: "restart-child", app: target, label: "Start", target, text: "Every replica starts.", done: `${target}: ${number(replicas.length)} started`,
   async perform(write) {
     const failures = [];
     for (const c of replicas) await write("restart-child", [c.supervisor, c.id]).catch((error) => failures.push(error));
@@ -60,7 +60,7 @@ function setActions(supervisor, [id, replicas]) {
 
 function readyReplicas([, replicas]) {
   if (isStale()) return "unknown";
-  const ready = replicas.filter((c) => c.status === "running" && !c.unready).length;
+  const ready = replicas.filter(isReady).length;
   if (replicas[0]?.schedule) return ready > 0 ? `${ready} running` : "idle";
   const desired = replicas.filter((c) => problemOf(c) || !(["exited", "passive"].includes(c.status) || awaitsOwnNode(c))).length;
   return desired === 0 && replicas.length > 0 ? replicas[0].status : `${ready}/${desired}`;
@@ -71,7 +71,7 @@ export function replicaSets(s) {
   const columns = [
     { title: "Set", cell: ([id, replicas]) => [h("span", { class: "name" }, id), replicas[0]?.per_node && " (per node)"] },
     { title: "Ready", cell: readyReplicas },
-    { title: "Nodes", cell: ([, replicas]) => [...new Set(replicas.flatMap((c) => c.node ?? []))].sort().join(", ") },
+    { title: "Nodes", cell: ([, replicas]) => [...new Set(replicas.flatMap((c) => hostOf(c) ?? []))].sort().join(", ") },
     { title: "Actions", numeric: true, cell: (set) => setActions(s.name, set) },
   ];
   return sets.length > 0 && section("Replica sets", "", table("Replica sets", columns, sets, ([id]) => id));

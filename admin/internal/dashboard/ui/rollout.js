@@ -7,7 +7,7 @@ import { withWarnings } from "./dialog.js";
 import { isApplicable, planDetails, precondition } from "./diff.js";
 import { h } from "./dom.js";
 import { age, childCount, clock, describeExit, humanize, number, sanitize, since } from "./format.js";
-import { isStale } from "./health.js";
+import { hasFailed, isStale, problemsOf, showsCrash, workersIn } from "./health.js";
 import { dryRun, Plan } from "./plan.js";
 import { resource } from "./poll.js";
 import { eventsOf, isTopLevel, store } from "./store.js";
@@ -18,6 +18,7 @@ const maxOutputAge = 86_400; // s, as the server allows
 /** Returns the button that applies a revision. Without one, it applies the one that the server names. */
 export function rollbackAction(name, revision) {
   const [op, args] = ["rollback-supervisor", [name]];
+  const previous = store.supervisors.get(name)?.apply_failed ? "the last version that worked" : "the previous version";
   let chosen = revision;
   const body = () => JSON.stringify({ revision: chosen });
   const input = (overrides) => {
@@ -33,7 +34,7 @@ export function rollbackAction(name, revision) {
     };
   };
   return action({
-    op, args, input, label: "Roll back", target: `${name} to ${revision ? `revision ${revision}` : "the last version that worked"}`,
+    op, args, input, label: "Roll back", target: `${name} to ${revision ? `revision ${revision}` : previous}`,
     done: ({ warnings }) => withWarnings(`${name} rolled back to revision ${chosen}`, warnings),
     text: "The revision is applied like any other manifest.",
   });
@@ -50,18 +51,37 @@ export function rolloutPanel(nameOf, signal, { rollback = true } = {}) {
   });
   return () => {
     const s = current();
-    if (!(s?.rollout || s?.apply_failed) || s.status === "stopped" || isStale()) return "";
+    if (!s || isStale()) return "";
     const { name, rollout: r = {}, mixed_versions: mixed } = s;
+    const wayBack = rollback && isTopLevel(s) && helpsToRollBack(s) && rollbackAction(name);
+    if (s.status === "stopped") {
+      return wayBack && panel(h("div", { class: "head" }, h("p", {}, "If the last release has caused this, return to the previous one."), wayBack));
+    }
+    if (!s.rollout && !s.apply_failed) return "";
     const running = r.status === "running";
-    const isUnfinished = !running && s.apply_failed;
-    return h("section", { key: "rollout", class: "rollout", "aria-label": "Rollout" },
+    return panel(
       h("div", { class: "head" },
         h("p", {}, badge(outcomeOf(s)), muted(" ", running ? since(r.started_at) : !hidesFailure(s) && r.ended_at && `at ${clock(r.ended_at)}`)),
-        running && cancelAction(name, r.id), isUnfinished && rollback && isTopLevel(s) && rollbackAction(name)),
+        running ? cancelAction(name, r.id) : wayBack),
       !hidesFailure(s) && progress(r),
       r.failed_child && cause(s, outputs.get(r.id)),
-      mixed && !running && h("p", { class: "warning" }, "Mixed versions: an apply has changed only some children. Apply a manifest or roll back."));
+      mixed && !running && h("p", { class: "warning" }, "Mixed versions: an apply has changed only some children. Apply a manifest or roll back."),
+      s.apply_failed && !mixed && !running && h("p", {}, "The earlier version still runs, so there is nothing to roll back."));
   };
+}
+
+const panel = (...content) => h("section", { key: "rollout", class: "rollout", "aria-label": "Rollout" }, content);
+
+/** Reports whether the current version of a supervisor's children fails. A lost host does not count. */
+function isFailing({ name }) {
+  const isOwnFault = (p) => p.cause === undefined && ["route_failing", "port_failing"].includes(p.kind);
+  return workersIn(name).some((c) => showsCrash(c) || c.unready) || problemsOf(name).some(isOwnFault);
+}
+
+/** Reports whether a rollback would change something, and may repair the app. */
+function helpsToRollBack(s) {
+  if (s.status === "stopped") return hasFailed(s) && s.rollback_revision > 0;
+  return s.apply_failed ? s.mixed_versions === true : s.rollback_revision > 0 && isFailing(s);
 }
 
 /** Reports whether a scale or a restart has replaced the record of a failed apply. */
@@ -71,7 +91,9 @@ function outcomeOf(s) {
   if (hidesFailure(s)) return { level: "warn", label: s.mixed_versions ? "Rollout incomplete" : "Last deploy failed" };
   const { kind, status, done } = s.rollout;
   if (kind === "restart" && status === "succeeded" && done === 0) return { level: "warn", label: "Nothing was restarted" };
-  return { level: levels[status], label: `${kind === "restart" ? "Rolling restart" : "Rollout"} ${status === "running" ? "in progress" : status}` };
+  const what = kind === "restart" ? "Rolling restart" : "Rollout";
+  if (status === "succeeded" && isFailing(s)) return { level: "warn", label: `The app has had failures since its ${what.toLowerCase()} finished` };
+  return { level: levels[status], label: `${what} ${status === "running" ? "in progress" : status}` };
 }
 
 /** The request names its rollout, so a dialog that stays open cannot cancel a later one. */

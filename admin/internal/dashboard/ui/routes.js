@@ -43,6 +43,6 @@ export const param = (name) => query().get(name) ?? "";
 export function setParam(name, value) {
   const params = query();
   value ? params.set(name, value) : params.delete(name);
-  history.replaceState(null, "", params.size ? `${path()}?${params}` : path());
+  history.replaceState(history.state, "", params.size ? `${path()}?${params}` : path());
   notify();
 }

@@ -3,6 +3,7 @@
 import { action } from "./actions.js";
 import { can, get, stale } from "./api.js";
 import { badge, childLink, errorMessage, facts, muted, nodeLink, nothing, pageHeader, searchField, section, withCode } from "./components.js";
+import { withWarnings } from "./dialog.js";
 import { h } from "./dom.js";
 import { age, clock, count, duration, humanize, preciseDuration, sanitize } from "./format.js";
 import { isStale, runLevel } from "./health.js";
@@ -46,12 +47,27 @@ export const schedulesView = () => ({
   },
 });
 
+const [startChecks, startCheckPause] = [10, 200];
+
+/** Says what has become of a run. The request returns before the run has a node. */
+async function describeStart(c, id) {
+  const path = ["v1", "supervisors", c.supervisor, "children", c.id];
+  for (let i = 0; i < startChecks; i++) {
+    const [{ runs }, child] = await Promise.all([get([...path, "schedule"]), get(path)]).catch(() => [{}, {}]); // the request has succeeded
+    if (child.pending_reason) return withWarnings(`A run of ${keyOf(c)} is waiting`, [child.pending_reason]);
+    if (child.node || runs?.find((run) => run.id === id)?.attempts > 0) return `Started a run of ${keyOf(c)}`;
+    await new Promise((resolve) => setTimeout(resolve, startCheckPause));
+  }
+  return `A run of ${keyOf(c)} is waiting`;
+}
+
 export function scheduleActions(c) {
   const target = keyOf(c);
   const common = { target, args: [c.supervisor, c.id] };
   const s = store.schedules.get(target);
   return s && [
-    !c.node && action({ ...common, op: "run-schedule", label: "Run", done: `Started a run of ${target}`, text: "An extra run starts now. The schedule is not affected." }),
+    action({ ...common, op: "run-schedule", label: "Run", disabled: c.node !== undefined, done: ({ run }) => describeStart(c, run),
+      text: "An extra run starts as soon as a node can take it. The schedule is not affected." }),
     s.paused ? action({ ...common, op: "resume-schedule", label: "Resume", done: `${target} resumed`, text: "Runs that were due during the pause are skipped." })
       : action({ ...common, op: "pause-schedule", label: "Pause", done: `${target} paused`, text: "No further runs are scheduled. A running command continues, but is not retried." }),
   ];

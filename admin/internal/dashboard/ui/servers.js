@@ -17,7 +17,9 @@ function serverStatus(s) {
 }
 
 function replication(s) {
+  if (isUnreachable()) return "unknown";
   if (s.why) return `${s.why} (since ${clock(s.since)})`;
+  if (isStale() || !s.up) return "unknown"; // only a leader can tell
   return s.behind === 0 ? "up to date" : `${count(s.behind, "entry", "entries")} behind`;
 }
 
@@ -35,13 +37,14 @@ export function serversView(_, signal) {
     title: "Servers",
     render() {
       const { cluster, status } = store;
-      const servers = fromLeader.value?.servers ?? status.peers;
+      const known = !isStale() && fromLeader.value?.servers;
+      const servers = known || status.peers;
       const upgradable = cluster.version < cluster.latest_version;
       return [
         pageHeader("", "Servers", upgradable && cluster.older_nodes.length === 0 && upgradeAction()),
         h("p", {}, !isUnreachable() && describeQuorum(servers.filter((s) => s.role !== "joining"))),
         table("Servers", columns, servers, (s) => s.id),
-        !fromLeader.value && empty(`This is the view from ${status.node}, not from the leader.`),
+        !known && !isUnreachable() && empty(`This is the view from ${status.node}, not from the leader.`),
         h("div", { class: "columns" },
           section(`Readiness of ${status.node}`, "", h("ul", { class: "checks" }, readiness.value?.checks?.map((c) => h("li", { key: c.name },
             icon(c.ok ? "ok" : "error"), h("span", {}, humanize(c.name)), muted(withCode(c.detail)))))),

@@ -94,7 +94,7 @@ export function setLogView([supervisor, set], signal) {
       if (!store.supervisors.has(supervisor) && former.value?.length === 0) return notFound(`Supervisor ${supervisor}`);
       return [
         pageHeader(["Logs in ", supervisorLink(supervisor)], set ?? "All commands"),
-        can("read-logs") ? log.render([]) : empty("Logs require the operator role."),
+        can("read-logs") ? log.render([]) : empty("Your token cannot read logs."),
         errorMessage(former.error),
         total === 0 && former.value && nothing("There are no logs here."),
         total > maxMembers && empty(`Showing the first ${maxMembers} of ${number(total)} commands. Download has all of them.`),

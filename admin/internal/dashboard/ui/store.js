@@ -31,7 +31,9 @@ export function reset(connection = "connecting") {
     problemsKnown: false, // the last request for them has succeeded
     refreshes: 0, // counts the calls of refreshNow
     lastFailures: new Map(), // of supervisors that exceeded their restart intensity
-    events: [],
+    events: [], // a token that is limited to apps gets only some IDs
+    eventsAfter: 0, // the ID after which events is complete
+    hasOlderEvents: true,
     memos: new Map(),
   });
   notify();
@@ -64,6 +66,8 @@ export function memo(compute, dependency = () => store.version) {
 export const keyOf = (child) => `${child.supervisor}/${child.id}`;
 export const eventKey = (event) => `${event.supervisor}/${event.child}`;
 export const isTopLevel = (supervisor) => !supervisor.name.includes("/");
+export const appOf = (name) => name.split("/", 1)[0];
+export const serviceOf = (c) => `${c.supervisor}/${c.replica_of ?? c.id}`;
 export const inTree = (name, root) => `${name}/`.startsWith(`${root}/`);
 
 /** Returns the fields of a command, or {} for another child. */

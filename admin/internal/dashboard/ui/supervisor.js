@@ -1,10 +1,10 @@
 import { childActions, hasVersion3, removeAction, supervisorActions } from "./actions.js";
-import { can, get, stale, unlessMissing } from "./api.js";
+import { can, get, lockOf, stale, unlessMissing } from "./api.js";
 import { adviceList, appSummary } from "./apps.js";
-import { badge, facts, intensityMeter, linkButton, muted, notFound, pageHeader, section, strategies, strategyIcon, supervisorLink } from "./components.js";
+import { badge, facts, intensityMeter, linkButton, muted, notFound, pageHeader, section, strategies, strategyIcon, supervisorLink, withCode } from "./components.js";
 import { h } from "./dom.js";
 import { eventSection } from "./events.js";
-import { bytes, clock, count, duration, humanize, number, parseDuration, sanitize } from "./format.js";
+import { bytes, clock, count, duration, humanize, number, parseDuration, sanitize, since } from "./format.js";
 import { describeFailure, hasFailed, isStale, problemsOf, supervisorStatusOf } from "./health.js";
 import { resource } from "./poll.js";
 import { portSection, routeSection } from "./ports.js";
@@ -35,6 +35,8 @@ export function supervisorView([name], signal) {
       return [
         header(s),
         h("p", { class: "status-line" }, badge(supervisorStatusOf(s)), s.reason && muted(` (${sanitize(humanize(s.reason))})`)),
+        !isStale() && s.maintenance && maintenanceNotice(s),
+        lockOf(name) && h("p", { class: "muted" }, withCode(`Your token can only read this app: ${lockOf(name)}`)),
         problemList(problems),
         adviceList([s]),
         hasFailed(s) && !problems.some((p) => p.subject === name && p.crash) && h("p", {}, describeFailure(s)),
@@ -59,9 +61,15 @@ export function supervisorView([name], signal) {
 /** The cluster has no record of such an app, except for its failure and its logs. */
 const failedStart = (name) => [
   pageHeader("App", name, can("read-logs") && linkButton("Logs", link.logs(name)),
-    can("apply-manifest") && linkButton("Edit", link.editor(name)), removeAction(name)),
+    can("apply-manifest", name) && linkButton("Edit", link.editor(name)), removeAction(name)),
   h("p", { class: "status-line" }, badge({ level: "warn", label: "not running" }), muted(" (its first apply failed)")),
 ];
+
+function maintenanceNotice({ name, maintenance: { message, allow = [], since: began } }) {
+  const visitors = allow.length > 0 ? `Visitors, except those from ${allow.join(", ")},` : "Visitors";
+  return h("p", { key: "maintenance", class: "warning maintenance" }, `In maintenance ${since(began)}. ${visitors} get a notice with status 503`,
+    message && [": ", h("q", {}, sanitize(message))], ". ", can("apply-manifest", name) && withCode(`To end it, run \`supnode maintenance off ${name}\`.`));
+}
 
 function retainedState({ retained_keys: keys = [], retained_checkpoints: checkpoints = [] }) {
   const paths = (r) => r.children.map((id) => `${r.supervisor}/${id}`).join(", ") + (r.count > r.children.length ? ` and ${number(r.count - r.children.length)} more` : "");
@@ -75,7 +83,8 @@ function header(s) {
     return pageHeader(["Supervisor in ", supervisorLink(s.name.slice(0, s.name.lastIndexOf("/")))], s.name, logs, asChild && childActions(asChild));
   }
   return pageHeader("App", s.name, logs,
-    can("apply-manifest") && [linkButton("Edit", link.editor(s.name)), hasVersion3() && linkButton("History", link.history(s.name))],
+    can("apply-manifest", s.name) && linkButton("Edit", link.editor(s.name)),
+    can("apply-manifest") && hasVersion3() && linkButton("History", link.history(s.name)),
     supervisorActions(s));
 }
 

@@ -1,10 +1,10 @@
 // Keeps the store current by reading the events, and then the supervisors that they name. It polls rather than
 // streams: a browser allows six connections per host for all its windows together, and proxies may buffer streams.
 
-import { get, getAll, stale, unlessMissing } from "./api.js";
+import { get, getAll, isLimited, request, stale, unlessMissing } from "./api.js";
 import { age } from "./format.js";
 import { hasFailed } from "./health.js";
-import { poll } from "./poll.js";
+import { poll, refreshNow } from "./poll.js";
 import { childrenOf, eventKey, inTree, keyOf, notify, reset, store, workers } from "./store.js";
 
 const statusTimeout = 4000;
@@ -13,7 +13,11 @@ const initialEvents = 10_000;
 const maxEvents = 20_000;
 const maxSingleReads = 12; // of supervisors in one poll, and of children in one supervisor
 const smallSupervisor = 50; // up to this many children are listed whenever one has changed
+const problemsTimeout = 10_000;
 const problemsInterval = 10_000; // without events
+const listedProblemsInterval = 3000; // many problems end without an event
+const settleTime = 15_000; // after a change of the leader, while nodes and leases return without events
+const accessInterval = 10_000; // for a limited token, whose apps can become locked
 const askInterval = 100; // per node, between two requests that make the node ask all others
 
 /** Returns how often a whole list is read. Some changes have no event. */
@@ -24,7 +28,8 @@ export function connect() {
   reset();
   const { signal } = store.session;
   const progress = {
-    lastEvent: undefined, listedAt: 0, listDuration: 0, backfilled: false, changedAt: 0, refreshes: 0, turn: 0,
+    lastEvent: undefined, listedAt: 0, listDuration: 0, changedAt: 0, refreshes: 0, turn: 0,
+    accessAt: 0, leaderChangedAt: 0, term: new AbortController(), // aborts when the leader changes
     dirty: new Map(), // by supervisor, the IDs of the children that events have named
   };
   poll(1000, signal, async () => {
@@ -51,11 +56,15 @@ export function connect() {
 function watchProblems(progress, signal) {
   let askedAt = 0;
   poll(1000, signal, async () => {
-    const outdated = progress.changedAt >= askedAt || !store.problemsKnown;
-    if (Date.now() - askedAt < askInterval * store.nodes.size + (outdated ? 0 : problemsInterval)) return;
+    const isSettling = Date.now() - progress.leaderChangedAt < settleTime;
+    const outdated = progress.changedAt >= askedAt || !store.problemsKnown || isSettling;
+    const pause = store.problems.length > 0 ? listedProblemsInterval : problemsInterval;
+    if (Date.now() - askedAt < askInterval * store.nodes.size + (outdated ? 0 : pause)) return;
     askedAt = Date.now();
-    const list = await get(["v1", "problems"]).catch(() => undefined); // refresh reports a lost connection
-    if (signal.aborted) return;
+    const term = progress.term.signal; // a request can wait long for a leader that has gone
+    const list = await request(["v1", "problems"], { signal: AbortSignal.any([term, AbortSignal.timeout(problemsTimeout)]) })
+      .then((response) => response.json()).catch(() => undefined); // refresh reports a lost connection
+    if (signal.aborted || term.aborted) return;
     Object.assign(store, { problems: list?.problems ?? store.problems, problemsKnown: list !== undefined });
     notify();
   });
@@ -78,6 +87,7 @@ const byName = (list) => new Map(list.map((item) => [item.name, item]));
 async function refresh(progress) {
   const { leader } = store.status;
   store.status = await get(["v1", "status"], {}, statusTimeout);
+  if (store.loaded && (store.status.leader !== leader || store.connection !== "live")) noteLeaderChange(progress);
   if (store.status.leader !== leader || store.refreshes !== progress.refreshes || store.connection !== "live") {
     Object.assign(progress, { listedAt: 0, changedAt: Date.now(), refreshes: store.refreshes });
   }
@@ -85,14 +95,22 @@ async function refresh(progress) {
   const cluster = await get(["v1", "cluster"], stale);
   if (store.cluster.id && cluster.id !== store.cluster.id) return connect(); // its event IDs mean nothing here
   store.cluster = cluster;
-  if (store.connection !== "live") await loadAccess();
+  if (store.connection !== "live") await Promise.all([loadAccess(progress), loadOperations()]);
+  else if (isLimited() && store.status.leader && Date.now() - progress.accessAt > accessInterval) await loadAccess(progress);
   await loadEvents(progress);
   const [{ nodes }, workloads] = await Promise.all([get(["v1", "nodes"], stale), loadWorkloads(progress).catch(unlessLeaderless)]);
+  if (workloads?.children) await loadEvents(progress); // only its event says on which node a child has just exited
   Object.assign(store, { nodes: byName(nodes), drains: byName(await loadDrains(nodes)) }, workloads);
   await loadLastFailures().catch(unlessLeaderless);
-  if (store.loaded && !progress.backfilled) {
-    progress.backfilled = store.events.length >= initialEvents || await loadOlderEvents() === 0;
-  }
+  if (store.loaded && store.hasOlderEvents && store.events.length < initialEvents) await loadOlderEvents();
+}
+
+/** Discards what was known of the problems under the previous leader, or without one, and asks again. */
+function noteLeaderChange(progress) {
+  progress.term.abort();
+  Object.assign(progress, { term: new AbortController(), leaderChangedAt: Date.now() });
+  Object.assign(store, { problems: store.problems.filter((p) => p.kind !== "no_leader"), problemsKnown: false });
+  if (store.connection === "live") refreshNow(); // otherwise this poll may yet fail, and would repeat that
 }
 
 async function loadDrains(nodes) {
@@ -105,20 +123,24 @@ function unlessLeaderless(error) {
   if (error.code !== "no_leader") throw error;
 }
 
-async function loadAccess() {
-  const [access, api] = await Promise.all([get(["v1", "me"]), get(["openapi.json"])]);
-  store.access = access;
+async function loadAccess(progress) {
+  store.access = await get(["v1", "me"]);
+  progress.accessAt = Date.now();
+}
+
+async function loadOperations() {
+  const api = await get(["openapi.json"]);
   store.operations = new Map(Object.entries(api.paths).flatMap(([path, methods]) => Object.entries(methods)
     .map(([method, op]) => [op.operationId, { path, method: method.toUpperCase(), role: op["x-supnode-role"] }])));
 }
 
-/** Reads the events after an ID, or from the oldest one if those have been compacted. */
-async function retainedEvents(since, limit = eventPage) {
+/** Reads the events after an ID. If those have been compacted, it begins at the oldest one and sets isOldest. */
+async function retainedEvents(since, limit) {
   try {
     return await get(["v1", "events"], { ...stale, since, limit });
   } catch (error) {
     if (error.code !== "events_compacted") throw error;
-    return get(["v1", "events"], { ...stale, since: error.problem.bound - 1, limit });
+    return { ...await get(["v1", "events"], { ...stale, since: error.problem.bound - 1, limit }), isOldest: true };
   }
 }
 
@@ -126,6 +148,7 @@ async function loadEvents(progress) {
   if (progress.lastEvent === undefined) {
     const oldest = await retainedEvents(0, 1);
     progress.lastEvent = Math.max(0, oldest.next - 1, oldest.last_id - eventPage);
+    Object.assign(store, { eventsAfter: progress.lastEvent, hasOlderEvents: progress.lastEvent > Math.max(0, oldest.next - 1) });
   }
   let page;
   do {
@@ -137,23 +160,31 @@ async function loadEvents(progress) {
     }
     progress.lastEvent = page.next;
     for (const e of page.events) noteEvent(progress, e);
-    if (page.events.length > 0) store.events = [...store.events, ...page.events].slice(-Math.max(maxEvents, store.events.length));
+    if (page.events.length > 0) appendEvents(page.events);
   } while (page.next < page.last_id);
 }
 
-/** Prepends older events, without a gap, and returns their number. */
+function appendEvents(events) {
+  const all = [...store.events, ...events];
+  const dropped = Math.max(0, all.length - Math.max(maxEvents, store.events.length));
+  store.events = all.slice(dropped);
+  if (dropped > 0) Object.assign(store, { eventsAfter: all[dropped - 1].id, hasOlderEvents: true });
+}
+
+/** Prepends the events of the previous page of IDs. For a limited token, that page can be empty. */
 export async function loadOlderEvents() {
-  const oldest = store.events[0]?.id ?? 1;
-  const older = [];
-  for (let since = Math.max(0, oldest - 1 - eventPage); since < oldest - 1;) { // the server also limits the bytes of a page
-    const { events, next } = await retainedEvents(since, Math.min(eventPage, oldest - 1 - since));
-    if (events.length === 0) return 0;
-    if (events[0].id !== since + 1) older.length = 0; // those before have been compacted
-    older.push(...events.filter((e) => e.id < oldest));
-    since = next;
+  const until = store.eventsAfter;
+  const from = Math.max(0, until - eventPage);
+  let [older, isOldest] = [[], from === 0];
+  for (let since = from; since < until;) { // the server also limits the bytes of a page
+    const page = await retainedEvents(since, until - since);
+    if (page.isOldest) [older, isOldest] = [[], true]; // a gap would follow those that were read before
+    older.push(...page.events.filter((e) => e.id <= until));
+    if (page.next <= since) break;
+    since = page.next;
   }
-  if (older.length > 0 && store.events[0]?.id === oldest) store.events = [...older, ...store.events]; // unless another call has
-  return older.length;
+  if (store.eventsAfter !== until) return; // another call has loaded them
+  Object.assign(store, { eventsAfter: from, hasOlderEvents: !isOldest }, older.length > 0 && { events: [...older, ...store.events] });
 }
 
 /** Marks a supervisor for reloading, and its ancestors, whose counts include its children. */

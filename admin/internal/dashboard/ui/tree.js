@@ -3,7 +3,8 @@
 import { badge, intensityMeter, muted, nodeLink, nothing, searchField, select, shortenable, strategyIcon } from "./components.js";
 import { h } from "./dom.js";
 import { age, childLabel, childName, describeExit, duration, number } from "./format.js";
-import { isStale, problemOf, statusOf, supervisorStatusOf } from "./health.js";
+import { hostOf, isStale, problemOf, statusOf, supervisorStatusOf } from "./health.js";
+import { remember } from "./position.js";
 import { link, param, setParam } from "./routes.js";
 import { childrenOf, displayNodeOf, isTopLevel, keyOf, notify, store } from "./store.js";
 import { columnHeader, sorted } from "./table.js";
@@ -16,16 +17,25 @@ const unplanned = (c) => c.restart_count - (c.planned_restarts ?? 0);
 const columns = [
   { id: "name", title: "Child", value: keyOf },
   { id: "status", title: "Status", value: (c) => statusOf(c).label, cell: (c) => badge(statusOf(c)) },
-  { id: "node", title: "Node", value: (c) => c.node ?? "", cell: (c) => nodeLink(c.node) },
+  { id: "node", title: "Node", value: (c) => hostOf(c) ?? "", cell: (c) => nodeLink(hostOf(c)) },
   { id: "uptime", title: "Uptime", numeric: true, value: uptime, cell: (c) => uptime(c) >= 0 && duration(uptime(c)) },
   { id: "restarts", title: "Restarts", numeric: true, value: unplanned, cell: (c) => number(unplanned(c)) },
   { id: "exit", title: "Last exit", value: (c) => c.last_exit?.at ?? "", cell: (c) => muted(describeExit(c.last_exit)) },
 ];
 
-const statuses = ["running", "starting", "restarting", "stopping", "backoff", "pending", "disconnected", "idle", "passive", "stopped", "exited"];
+const statuses = ["running", "crashing", "starting", "restarting", "stopping", "backoff", "pending", "disconnected", "idle", "passive", "stopped", "exited"];
+
+const rowKey = ({ supervisor, child }) => supervisor?.name ?? keyOf(child);
+
+function hasStatus(c, status) {
+  if (status === "problems") return problemOf(c) !== undefined;
+  const isCrashing = () => problemOf(c)?.label === "crashing";
+  if (status === "crashing") return isCrashing();
+  return c.status === status && !(status === "running" && isCrashing());
+}
 
 export class ChildTable {
-  collapsed = new Set();
+  collapsed = remember("collapsed", new Set());
 
   /** scope limits the table to {root: supervisor} or {node: name}. */
   constructor(scope, signal) {
@@ -42,7 +52,7 @@ export class ChildTable {
         !this.scope.node && filter("Filter by node", "node", [["", "All nodes"]], [...store.nodes.keys()])),
       h("div", { key: "table", role: "table", class: "table", "aria-label": "Children", "aria-rowcount": this.items.length + 1, onkeydown: (e) => this.onKey(e) },
         h("div", { role: "rowgroup" }, h("div", { role: "row", class: "row heads" }, columns.map((c) => columnHeader("span", c)))),
-        virtualList({ role: "rowgroup", class: "rows" }, (item, i) => this.row(item, i), (list) => {
+        virtualList({ role: "rowgroup", class: "rows" }, { row: (item, i) => this.row(item, i), keyOf: rowKey }, (list) => {
           this.list?.destroy();
           this.list = list;
         })),
@@ -59,7 +69,7 @@ export class ChildTable {
     const [text, status, node] = [param("q").trim().toLowerCase(), param("status"), this.scope.node ?? param("node")];
     const matches = (c) => (!text || [keyOf(c), childName(c.id)].some((name) => name.toLowerCase().includes(text)))
       && (!node || displayNodeOf(c) === node)
-      && (!status || (status === "problems" ? problemOf(c) : c.status === status));
+      && (!status || hasStatus(c, status));
     const below = (name, depth) => childrenOf(name).flatMap((c) => {
       const nested = c.type === "supervisor" && store.supervisors.get(keyOf(c));
       if (nested && nested.status !== "stopped") return tree(nested, depth);
