@@ -10,13 +10,15 @@ type rule struct {
 	serversOnly    bool
 }
 
+const servicesName = "services"
+
 var rules = []rule{
 	{name: "version", of: func(v *View) section { return &v.Version }, startsAtLeader: true},
 	{name: "ancestors", of: func(v *View) section { return &v.Ancestors }},
 	{name: "servers", of: func(v *View) section { return &v.Servers }, startsAtLeader: true},
 	{name: "revoked", of: func(v *View) section { return &v.Revoked }},
 	{name: "token_mode", of: func(v *View) section { return &v.TokenMode }, startsAtLeader: true},
-	{name: "services", of: func(v *View) section { return &v.Services }},
+	{name: servicesName, of: func(v *View) section { return &v.Services }},
 	{name: "tokens", of: func(v *View) section { return &v.Tokens }, serversOnly: true},
 	{name: "records", of: func(v *View) section { return &v.Records }, serversOnly: true},
 }

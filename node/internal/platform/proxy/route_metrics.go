@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/routepatch"
 )
 
 func describeRoute(name, help string, labels ...string) *prometheus.Desc {
@@ -29,7 +30,9 @@ var (
 )
 
 // setRoutes starts and drops the counters of routes.
-func (m *metrics) setRoutes(old, next []fsm.Route) {
+func (m *metrics) setRoutes(before, now []fsm.Route) {
+	patch, next := routepatch.Diff(before, now)
+	old := patch.Dropped(before)
 	for i := range next {
 		m.add(Listener{Kind: kindRoute, Name: next[i].Name()})
 	}
