@@ -124,7 +124,7 @@ func explainNoChildren(sups []supervisor.Info, path string) error {
 func (c *command) urlsOf(ctx context.Context, children []supervisor.ChildInfo) func(supervisor.ChildInfo) string {
 	urls := map[supervisor.Key]string{}
 	if slices.ContainsFunc(children, func(ch supervisor.ChildInfo) bool { return ch.Route != nil }) {
-		routes, _ := lookup.Routes(ctx, c.Session)
+		routes, _ := lookup.Routes(ctx, c.Session, commonApp(children))
 		for _, r := range slices.Backward(routes) {
 			urls[supervisor.Key{Supervisor: r.Supervisor, Child: r.Child}] = r.URL
 		}
@@ -132,4 +132,17 @@ func (c *command) urlsOf(ctx context.Context, children []supervisor.ChildInfo) f
 	return func(ch supervisor.ChildInfo) string {
 		return urls[supervisor.Key{Supervisor: ch.Supervisor, Child: cmp.Or(ch.ReplicaOf, ch.ID)}]
 	}
+}
+
+// commonApp returns the top-level supervisor of some children, or "" if they have several.
+func commonApp(children []supervisor.ChildInfo) supervisor.Name {
+	var common string
+	for _, ch := range children {
+		app, _, _ := strings.Cut(string(ch.Supervisor), "/")
+		if common != "" && app != common {
+			return ""
+		}
+		common = app
+	}
+	return supervisor.Name(common)
 }

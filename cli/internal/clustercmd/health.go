@@ -118,7 +118,13 @@ func (c *command) describeJobs(ctx context.Context, hasLeader bool) string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, max(workloadTimeout, c.Timeout))
 	defer cancel()
-	all, _ := session.Fetch(ctx, c.Session, session.With((*api.Client).Schedules, "")) // describeWorkloads reports errors
+	var of supervisor.Name // the API can select one supervisor, but not a tree
+	if c.app != "" {
+		if counts, err := session.Fetch(ctx, c.Session, session.With((*api.Client).CountChildren, c.app)); err == nil && counts.Supervisors == 0 {
+			of = c.app
+		}
+	}
+	all, _ := session.Fetch(ctx, c.Session, session.With((*api.Client).Schedules, of)) // describeWorkloads reports errors
 	all = slices.DeleteFunc(all, func(s supervisor.ScheduleInfo) bool { return c.omits(s.Supervisor) })
 	return describe.When(len(all) > 0, fmt.Sprint(len(all), " scheduled"))
 }

@@ -241,7 +241,7 @@ func (c *command) describePorts(ctx context.Context, known bool) string {
 		Ports  []supervisor.PortInfo
 		Routes []supervisor.RouteInfo
 	}
-	if err := c.Get(ctx, &list, nil, "v1", "ports"); err != nil {
+	if err := lookup.Ports(ctx, c.Session, c.app, &list); err != nil {
 		return describeUnknown(err)
 	}
 	list.Routes = slices.DeleteFunc(list.Routes, func(r supervisor.RouteInfo) bool { return c.omits(r.Supervisor) })

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -127,11 +128,22 @@ func EndedChild(ctx context.Context, sess *session.Session, sup, child string) (
 	return ans, false
 }
 
-// Routes returns the status of the cluster's routes. It only adds to other output, so it prints a failure
-// as a warning, and then returns false.
-func Routes(ctx context.Context, sess *session.Session) (routes []supervisor.RouteInfo, ok bool) {
+// Ports decodes the published ports and routes into list. If supervisor n is given, the node may leave out those
+// of other apps.
+func Ports(ctx context.Context, sess *session.Session, n supervisor.Name, list any) error {
+	if app, _, _ := strings.Cut(string(n), "/"); app != "" {
+		if err := sess.Get(ctx, list, url.Values{"supervisor": {app}}, "v1", "ports"); !session.NeedsUpgrade(err) {
+			return err
+		}
+	}
+	return sess.Get(ctx, list, nil, "v1", "ports")
+}
+
+// Routes is like Ports for the routes alone. It only adds to other output, so it prints a failure as a warning, and
+// then returns false.
+func Routes(ctx context.Context, sess *session.Session, n supervisor.Name) (routes []supervisor.RouteInfo, ok bool) {
 	var list struct{ Routes []supervisor.RouteInfo }
-	err := sess.Get(ctx, &list, nil, "v1", "ports")
+	err := Ports(ctx, sess, n, &list)
 	if session.UnlessOlder(err) != nil && ctx.Err() == nil {
 		fmt.Fprintf(sess.Err, "warning: cannot list the routes: %s\n", err)
 	}

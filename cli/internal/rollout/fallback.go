@@ -51,7 +51,7 @@ func (f Fallback) Prepare(ctx context.Context, sess *session.Session, d *Deploy,
 	if isRolling(d.before) {
 		f.ahead++
 	}
-	if routes, ok := lookup.Routes(ctx, sess); ok { // it warns of an error
+	if routes, ok := lookup.Routes(ctx, sess, d.Supervisor); ok { // it warns of an error
 		f.wasFailing = map[string]bool{}
 		for _, r := range routes {
 			f.wasFailing[r.URL] = r.Failure != ""
@@ -151,7 +151,7 @@ func (f *Fallback) watch(ctx context.Context, sess *session.Session) error {
 		sess.Notef("watching %s for %s\n", f.deploy.Supervisor, f.TrafficWatch)
 	}
 	for time.Now().Before(ends) && poll.Sleep(ctx, progressInterval) {
-		routes, _ := lookup.Routes(ctx, sess)
+		routes, _ := lookup.Routes(ctx, sess, f.deploy.Supervisor)
 		for _, r := range routes {
 			hasBegunToFail := r.Failure != "" && f.wasFailing != nil && !f.wasFailing[r.URL]
 			if hasBegunToFail && f.deploy.startsReplicaOf(supervisor.Key{Supervisor: r.Supervisor, Child: r.Child}) {

@@ -89,7 +89,7 @@ func PrintURLs(ctx context.Context, sess *session.Session, top string, manifest 
 	wait, cancel := context.WithTimeout(ctx, routeWait)
 	defer cancel()
 	for done := false; !done && poll.Sleep(wait, 100*time.Millisecond); { // the node's table follows the apply
-		all, ok := lookup.Routes(ctx, sess)
+		all, ok := lookup.Routes(ctx, sess, supervisor.Name(top))
 		if !ok {
 			break
 		}

@@ -42,9 +42,14 @@ func Hooks(h *service.Host, leader Leader) service.Hooks {
 		service.StateProblem(h, health.RetainedKeys, excessKeys),
 		service.StateProblem(h, health.UnreadableState, unreadableReleases),
 	}
+	jobs := &jobFinder{schedules: leader.Schedules}
 	for _, kind := range []*health.Kind{health.JobBlocked, health.JobWaiting, health.JobFailed, health.JobOverdue} {
 		kinds = append(kinds, service.ProblemKind{Kind: kind, Scope: service.Cluster, Find: func(context.Context) []service.Problem {
-			return jobProblems(leader.Schedules())[kind]
+			var index uint64
+			if s := h.Server(); s != nil {
+				s.View(func(state *fsm.State) { index = state.Index() })
+			}
+			return jobs.find(index)[kind]
 		}})
 	}
 	return service.Hooks{Problems: kinds}
