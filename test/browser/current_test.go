@@ -5,6 +5,7 @@ package browser
 import (
 	"fmt"
 	"net/http"
+	"os/exec"
 	"sync/atomic"
 	"testing"
 
@@ -53,7 +54,7 @@ func TestOpenViewsFollowTheLossOfNodes(t *testing.T) {
 
 	b.press("Close")
 	b.visit("child/app/on-n3")
-	b.sees("main", "no node can run it: n3")
+	b.sees("main", "No node can run it: n1: the child is pinned to n3")
 	b.lacks("main", "no_available_node")
 	b.visit("")
 
@@ -138,12 +139,15 @@ func TestDialogsSayWhatHappens(t *testing.T) {
 }
 
 func TestMaintenanceIsShown(t *testing.T) {
+	if _, err := exec.LookPath("busybox"); err != nil {
+		t.Skip("needs busybox")
+	}
 	t.Parallel()
 	needBrowser(t)
 	settings := fmt.Sprintf("routes: {http: %q, https: %q}", machine.Addr(), machine.Addr())
 	c := &testCluster{harness.Start(t, harness.Config{Binary: self(t), Dir: t.TempDir(), Nodes: 1, Settings: settings})}
-	c.ask("PUT", "/v1/supervisors/shop", `{"name": "shop", "children": [{"id": "web", "command": "/bin/sleep", "args": ["1000"],
-		"route": {"hosts": ["shop.test"], "tls": "off"}, "ready": {"after": "1ms"}}]}`)
+	c.ask("PUT", "/v1/supervisors/shop", `{"name": "shop", "children": [{"id": "web", "route": {"hosts": ["shop.test"], "tls": "off"},
+		"command": "/bin/sh", "args": ["-c", "exec busybox httpd -f -p 127.0.0.1:$PORT"]}]}`)
 	b := open(t, c.page("n1"))
 	b.sees("[aria-label=Apps]", "1/1 ready")
 	c.ask("PUT", "/v1/supervisors/shop/maintenance", `{"message": "Back at <b>noon</b>", "allow": ["192.0.2.0/24"]}`)

@@ -44,11 +44,9 @@ func Hooks(h *service.Host, leader Leader) service.Hooks {
 	}
 	jobs := &jobFinder{schedules: leader.Schedules}
 	for _, kind := range []*health.Kind{health.JobBlocked, health.JobWaiting, health.JobFailed, health.JobOverdue} {
-		kinds = append(kinds, service.ProblemKind{Kind: kind, Scope: service.Cluster, Find: func(context.Context) []service.Problem {
-			var index uint64
-			if s := h.Server(); s != nil {
-				s.View(func(state *fsm.State) { index = state.Index() })
-			}
+		kinds = append(kinds, service.ProblemKind{Kind: kind, Scope: service.Cluster, Find: func(ctx context.Context) []service.Problem {
+			var index uint64 // stays 0 unless this node leads
+			service.StateProblem(h, kind, func(s *fsm.State) []service.Problem { index = s.Index(); return nil }).Find(ctx)
 			return jobs.find(index)[kind]
 		}})
 	}

@@ -1,7 +1,7 @@
 // Small elements shared by the views.
 
 import { h } from "./dom.js";
-import { age, count, duration, parseDuration } from "./format.js";
+import { age, count, duration, inWords, parseDuration } from "./format.js";
 import { isStale } from "./health.js";
 import { link, param, setParam } from "./routes.js";
 import { childrenOf } from "./store.js";
@@ -36,15 +36,6 @@ export const button = (label, onclick, props) => h("button", { key: label, type:
 export const linkButton = (label, href) => h("a", { key: label, class: "button", href }, label);
 export const muted = (...text) => h("span", { class: "muted" }, text);
 export const abbreviated = (name) => h("code", { title: name }, name.replace(/(sha256:\w{12})\w+/, "$1"));
-
-// The reason why a child waits begins with one of these error codes.
-const pendingCodes = {
-  no_available_node: "no node can run it", behavior_not_found: "no node has its behavior", selector_not_registered: "its selector is not registered",
-};
-const pendingCode = new RegExp(`\\b(${Object.keys(pendingCodes).join("|")})\\b`, "g");
-
-/** Replaces the error codes in a message of the server with words. */
-export const inWords = (text) => text.replace(pendingCode, (code) => pendingCodes[code]);
 
 /** Shows a message of the server. Its commands, which are between backticks, become code. */
 export const withCode = (text = "") => text.split(/`([^`\n]+)`/).map((part, i) => (i % 2 === 1 ? h("code", {}, part) : inWords(part)));

@@ -1,8 +1,8 @@
 // Describes events as sentences with links.
 
-import { childLink, inWords, nodeLink, supervisorLink } from "./components.js";
+import { childLink, nodeLink, supervisorLink } from "./components.js";
 import { failovers } from "./failovers.js";
-import { childCount, count, duration, exitCause, exitVerbs, humanize, number, parseDuration, preciseDuration, sanitize } from "./format.js";
+import { childCount, count, duration, exitCause, exitVerbs, humanize, inWords, number, parseDuration, preciseDuration, sanitize } from "./format.js";
 import { failureReason, runLevel } from "./health.js";
 
 const subject = (e) => (e.child ? childLink(e.supervisor, e.child) : e.supervisor ? supervisorLink(e.supervisor) : nodeLink(e.node));

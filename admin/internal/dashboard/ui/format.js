@@ -96,3 +96,12 @@ export function prettyJSON(value, indent = "") {
   const items = Object.entries(value).map(([name, v]) => `${indent}  ${list ? "" : `${JSON.stringify(name)}: `}${prettyJSON(v, `${indent}  `)}`);
   return `${list ? "[" : "{"}\n${items.join(",\n")}\n${indent}${list ? "]" : "}"}`;
 }
+
+// The reason why a child waits begins with one of these error codes.
+const pendingCodes = {
+  no_available_node: "no node can run it", behavior_not_found: "no node has its behavior", selector_not_registered: "its selector is not registered",
+};
+const pendingCode = new RegExp(`\\b(${Object.keys(pendingCodes).join("|")})\\b`, "g");
+
+/** Replaces the error codes in a message of the server with words. */
+export const inWords = (text) => text.replace(pendingCode, (code) => pendingCodes[code]);

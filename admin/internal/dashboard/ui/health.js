@@ -3,7 +3,7 @@
 
 import { isLimited } from "./api.js";
 import { h } from "./dom.js";
-import { age, capitalize, childCount, count, describeExit, duration, humanize, number, parseDuration, sanitize } from "./format.js";
+import { age, capitalize, childCount, count, describeExit, duration, humanize, inWords, number, parseDuration, sanitize } from "./format.js";
 import { causesOfProblems } from "./lost-hosts.js";
 import { link } from "./routes.js";
 import { appOf, childrenOf, exitNodeOf, inTree, isTopLevel, keyOf, memo, serviceOf, store, workers } from "./store.js";
@@ -122,7 +122,7 @@ function unusualState(c) {
   if (c.hanging) return { label: "hanging", detail: "It was stopped, but its code has not returned. It cannot be replaced until then." };
   if (c.unready) return { label: "unready", detail: `It is out of rotation: ${c.unready}` };
   if (awaitsOwnNode(c)) return undefined; // the node is the problem
-  if (c.status === "pending") return { label: "pending", detail: c.pending_reason };
+  if (c.status === "pending") return { label: "pending", detail: c.pending_reason && capitalize(inWords(c.pending_reason)) };
   if (c.status === "disconnected") {
     const next = c.replace_after ? `It is replaced after ${c.replace_after}.` : "It is not replaced until the node returns or is released.";
     return { label: "disconnected", detail: `It may still be running on ${c.node}. ${next}` };
