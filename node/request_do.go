@@ -66,7 +66,7 @@ func (n *Node) execute(ctx context.Context, cmd fsm.Command, key string, committ
 		err = reply.Problem
 	case errors.As(err, new(*sup.OlderNodesError)):
 		err = cmp.Or(request.CheckSchedules(cmd, n.version()), err)
-	case err != nil && ctx.Err() != nil:
+	case err != nil && ctx.Err() != nil && rpc.ClientOf(ctx) == nil: // a client of the HTTP API has left
 		if why := n.waitReason(cmd); why != "" {
 			err = fmt.Errorf("%s: %w", why, err)
 		}
@@ -110,10 +110,15 @@ func (n *Node) maybeCommitted(p *sup.Problem) *sup.Problem {
 	return &annotated
 }
 
-// waitReason describes what a pending command waits for, if the local replica knows.
+// waitReason describes what a pending command waits for, if the local replica knows. That visits all children of
+// its supervisor, which a flood of abandoned requests must not cause.
 func (n *Node) waitReason(cmd fsm.Command) (why string) {
 	if s := n.server(); s != nil {
-		s.replica.FSM.View(func(s *fsm.State) { why = request.WaitReason(s, cmd) })
+		s.replica.FSM.View(func(s *fsm.State) {
+			if _, pending, _ := s.Outcome(cmd.Request.Key); pending {
+				why = request.WaitReason(s, cmd)
+			}
+		})
 	}
 	return why
 }

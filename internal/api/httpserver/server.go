@@ -148,7 +148,7 @@ func (s *Server) Serve() error {
 	for _, l := range []net.Listener{s.listener, s.socket} {
 		if l != nil {
 			open++
-			go func() { served <- s.http.Serve(l) }()
+			go func() { served <- s.http.Serve(&yieldingListener{Listener: l}) }()
 		}
 	}
 	var failed error
