@@ -87,6 +87,13 @@ func (n *Node) mayBeRecorded(key string, reply fsm.Outcome, err error) (known bo
 
 // submit sends req to the leader, retrying until it gets an answer.
 func (n *Node) submit(ctx context.Context, req request.Envelope) (reply fsm.Outcome, err error) {
+	if rpc.ClientOf(ctx) != nil {
+		done, err := n.writes.Take(ctx)
+		if err != nil {
+			return reply, err
+		}
+		defer done()
+	}
 	sent := false // whether a leader may have received req
 	err = n.router.AtLeader(ctx, func(ctx context.Context, at routing.Target) error {
 		reply, err = n.atLeader.do.CallAt(ctx, at, req)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"sync"
 	"sync/atomic"
 
@@ -25,8 +24,6 @@ const (
 	maxStepInputs = 256
 	// MaxReads bounds the reads that wait; more are refused as busy.
 	MaxReads = 16384
-	// turnsPerProcessor bounds the requests of API clients that are between their proposal and their commit.
-	turnsPerProcessor = 16
 )
 
 // ErrOver means that the term ended and the outcome of the request is unknown (L4). Retry on the
@@ -64,8 +61,6 @@ type Options struct {
 	CatchUp func(ctx context.Context, index uint64, servers []sup.NodeName)
 	// CheckStarts reports for each start whether all its nodes refuse the command. It may be nil.
 	CheckStarts func(context.Context, []fsm.Start) (unfit []bool)
-	// FromAPI reports whether a request comes from a client of the HTTP API. It may be nil.
-	FromAPI func(context.Context) bool
 	// Selectors holds the program's custom selectors, if any. The Machine's selector settings are
 	// derived from it.
 	Selectors *sup.Selectors
@@ -94,8 +89,6 @@ type Driver struct {
 
 	renewals   *Renewals     // the fast path, which the Machine shares
 	dueChanged chan struct{} // signaled when renewals.Due changes
-
-	turns chan struct{} // has a token for each uncommitted request of an API client; see ask
 
 	lastID atomic.Uint64 // numbers streams, requests and reads
 
@@ -147,7 +140,6 @@ func NewDriver(o Options) *Driver {
 	return &Driver{
 		opts: o, log: o.Logger, termCtx: termCtx, cancel: cancel, selectorSlots: make(chan struct{}, maxSelectors),
 		inputs: make(chan input, maxInputs), wake: make(chan struct{}, 1),
-		turns:   make(chan struct{}, turnsPerProcessor*runtime.GOMAXPROCS(0)),
 		entries: make(chan Propose, MaxInFlight), futures: make(chan pendingEntry, MaxInFlight),
 		applied:  make(chan Committed, MaxInFlight),
 		renewals: o.Machine.Renewals, dueChanged: make(chan struct{}, 1), outboxes: map[uint64]*outbox{},

@@ -48,22 +48,7 @@ func (d *Driver) askInParts(ctx context.Context, c fsm.Command, large *Manifest)
 }
 
 // ask proposes a client's request in a single entry.
-//
-// Requests from the HTTP API first wait for a turn. A commit answers all its requests at once, and the goroutines
-// that then write the responses and read the next requests delay Raft and the renewals on every server. The
-// turns thus bound that work too. A request that waits costs nothing, and is dropped when its client gives up.
 func (d *Driver) ask(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	if d.opts.FromAPI != nil && d.opts.FromAPI(ctx) {
-		select {
-		case d.turns <- struct{}{}:
-			defer func() { <-d.turns }()
-		case <-d.termCtx.Done():
-			return fsm.Result{}, ErrOver
-		case <-ctx.Done():
-			return fsm.Result{}, ctx.Err()
-		}
-		ctx = context.WithoutCancel(ctx) // the work goes on if the client leaves, so the turn must too
-	}
 	reply := make(chan fsm.Result, 1)
 	return roundTrip(ctx, d, input{ev: Asked{ID: d.lastID.Add(1), Command: c}, result: reply}, reply)
 }

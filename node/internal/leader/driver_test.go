@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -357,46 +356,6 @@ func TestDriverHandlesCommitBeforeQueuedFrames(t *testing.T) {
 		}
 		if took := (<-done).Sub(began); took > 50*time.Millisecond {
 			t.Errorf("the commit was handled after %s, with turns of 10ms", took)
-		}
-		if err := r.over(); err != nil {
-			t.Error(err)
-		}
-	})
-}
-
-// Clients that give up must not make room for more work, and no request of a burst is refused.
-func TestDriverBoundsUncommittedRequestsOfAPIClients(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const commit = time.Second
-		r := begin(t, commit, "n1")
-		r.opts.FromAPI = func(context.Context) bool { return true }
-		time.Sleep(10 * commit)
-		flood := func(name string, patience time.Duration) (created int) {
-			var clients sync.WaitGroup
-			for i := range 3 * cap(r.turns) {
-				clients.Go(func() {
-					ctx, cancel := context.WithTimeout(t.Context(), patience)
-					defer cancel()
-					id := fmt.Sprint(name, i)
-					_, _ = r.Ask(ctx, request(id, start(sup.Name(id), nil))) // the state has the outcome
-				})
-			}
-			clients.Wait()
-			time.Sleep(10 * commit)
-			r.log.View(func(s *fsm.State) {
-				for rec := range s.Supervisors() {
-					if strings.HasPrefix(string(rec.Name), name) {
-						created++
-					}
-				}
-			})
-			return created
-		}
-		if got := flood("impatient", commit/2); got != cap(r.turns) {
-			t.Errorf("clients that gave up before a commit caused %d changes, want %d", got, cap(r.turns))
-		}
-		if got := flood("patient", time.Hour); got != 3*cap(r.turns) {
-			t.Errorf("a burst caused %d changes, want %d", got, 3*cap(r.turns))
 		}
 		if err := r.over(); err != nil {
 			t.Error(err)
