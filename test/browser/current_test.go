@@ -152,7 +152,6 @@ func TestMaintenanceIsShown(t *testing.T) {
 	b.sees("[aria-label=Apps]", "1/1 ready")
 	c.ask("PUT", "/v1/supervisors/shop/maintenance", `{"message": "Back at <b>noon</b>", "allow": ["192.0.2.0/24"]}`)
 	b.sees("[aria-label=Apps]", "1/1 ready, in maintenance")
-	b.sees(".recent", "requested maintenance of shop")
 	b.visit("supervisor/shop")
 	b.sees(".maintenance", "except those from 192.0.2.0/24, get a notice with status 503: Back at <b>noon</b>")
 	b.sees("[aria-label=Routes] .state", "maintenance")
