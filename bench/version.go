@@ -68,7 +68,7 @@ func (b *bench) build(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if !recovery && !b.selected("commands nomad nomad-start app silence short-lease schedules bundles in-place") {
+	if !recovery && !b.selected("apps commands nomad nomad-start app silence short-lease schedules bundles in-place") {
 		return nil
 	}
 	if b.child, err = journal.Build(b.dir); err == nil && b.current.supnode == "" {
