@@ -40,7 +40,7 @@ type appCommand struct {
 
 func defineAppCommands(commands ...string) (defined []appCommand) {
 	for _, args := range commands {
-		name, _, _ := strings.Cut(args, " -- ")
+		name, _, _ := strings.Cut(strings.ReplaceAll(args, " && ", " -- "), " -- ")
 		few := define("apps", name+", 3 apps", "s", nil)
 		defined = append(defined, appCommand{args, few, define("apps", name+", 300 apps", "s", nearlyAsCheapAs(few))})
 	}

@@ -44,7 +44,8 @@
 //     nodes restart".
 //   - apps: The CPU time of the CLI and all nodes for each command that concerns one app, as the mean of 20 runs
 //     and without the idle load. The cluster has 3 apps, and then 300 with 3,000 commands and 1,000 secrets.
-//     Each app has a route to busybox httpd, which must be installed.
+//     Each app has a route to busybox httpd, which must be installed. Deploys are closest to the target,
+//     because admission still visits all routes, and each node hashes and indexes them after every change.
 //   - short-lease: The first lease_ttl from 500 ms up that loses no lease under load, described below.
 //   - servers: The servers under load. servers-250, servers-500, servers-1000 and servers-2000 select
 //     one size, and servers-n takes it from -agents.

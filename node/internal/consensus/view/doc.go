@@ -11,11 +11,11 @@
 //   - The hashes of the tokens; the stored secrets of the webhook and of routes. Held by: Servers.
 //     Saved by: Servers.
 //
-// Servers compute the view from their replica; fsm.ServicesCache limits that work to the apps that
-// have changed. Every node also long-polls the leader from which it
-// gets its lease, or the servers in turn if it has none. Each section has a stamp and a digest. The
-// higher stamp wins, and content is sent only if the digests differ. Changed content is saved in the
-// background to the file view, which the node loads before it listens.
+// Servers compute the view from their replica; fsm.ServicesCache limits that work to the apps that have
+// changed. Every node also long-polls the leader from which it gets its lease, or the servers in turn
+// if it has none. Each section has a stamp and a digest. The higher stamp wins, and content is sent
+// only if the digests differ. Changed content is saved in the background to the file view, which the
+// node loads before it listens.
 //
 //   - A missing section is unknown, not empty. The version, the servers and the token mode first
 //     become known through a leader, because a replica passes through old values while it replays the
