@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/supnode/supnode/internal/format/feature"
@@ -57,7 +58,7 @@ func (tx *txn) pairChildren(sv *supervisor, parts map[sup.ChildID]Part) pairing 
 		case old.partner == nil && old.runs:
 			p.unpartnered[old.id] = true
 		case old.partner != nil && old.partner != old:
-			tx.assignHeirs(sv, old, p.heirs)
+			maps.Copy(p.heirs, tx.heirsOf(sv, old))
 		}
 	}
 	for _, u := range added {
@@ -68,12 +69,13 @@ func (tx *txn) pairChildren(sv *supervisor, parts map[sup.ChildID]Part) pairing 
 	return p
 }
 
-// assignHeirs pairs the children of a unit with those of its partner, in order. A child's fixed port goes to its own
+// heirsOf pairs the children of a unit with those of its partner, in order. A child's fixed port goes to its own
 // heir, because the two must not remain side by side after a failure.
-func (s *State) assignHeirs(sv *supervisor, old *unit, heirs map[sup.ChildID]sup.ChildID) {
+func (tx *txn) heirsOf(sv *supervisor, old *unit) map[sup.ChildID]sup.ChildID {
+	heirs := map[sup.ChildID]sup.ChildID{}
 	byPort, isTaken := map[int]sup.ChildID{}, map[sup.ChildID]bool{}
 	for _, id := range old.partner.children {
-		if port := sv.nextSpec(id).Port; port != 0 && s.has(feature.LastCopy) {
+		if port := sv.nextSpec(id).Port; port != 0 && tx.has(feature.LastCopy) {
 			byPort[port] = id
 		}
 	}
@@ -90,6 +92,7 @@ func (s *State) assignHeirs(sv *supervisor, old *unit, heirs map[sup.ChildID]sup
 			heirs[others[0]], others = heir, others[1:]
 		}
 	}
+	return heirs
 }
 
 // removedUnits groups the children that an apply removes in turns.
