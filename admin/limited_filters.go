@@ -5,6 +5,7 @@ import (
 	"context"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/supnode/supnode/internal/api/auth"
 	"github.com/supnode/supnode/internal/api/redact"
@@ -123,7 +124,9 @@ func (a *api) ownEvent(grant *auth.Grant, e sup.Event) (_ sup.Event, isVisible b
 // so it sends one query for each pattern.
 func (a *api) ownUsage(ctx context.Context, s *auth.Scope, q sup.UsageQuery) (all sup.Usage, err error) {
 	for _, pattern := range s.DistinctApps() {
-		q.Supervisor = sup.Name(pattern)
+		if q.Supervisor = sup.Name(pattern); !strings.HasSuffix(pattern, "*") {
+			q.Supervisor += "/*" // the app need not exist
+		}
 		part, err := a.node.Usage(ctx, q)
 		if err != nil {
 			return part, err

@@ -171,12 +171,16 @@ func TestLimitedTokenLearnsAndChangesNothingOfAnotherApp(t *testing.T) {
 		}
 	}
 	c := startWithTwoApps(t, 3, 1)
-	for _, path := range strings.Fields("supervisors children schedules endpoints events ports problems secrets volumes backups usage") {
+	lists := strings.Fields("supervisors children schedules endpoints events ports problems secrets volumes backups usage")
+	for _, path := range lists {
 		c.await(c.Leader(), "root", "GET /v1/"+path, 200, marker) // otherwise its absence would prove nothing
 	}
 	before := c.outside()
 	for _, at := range []sup.NodeName{c.Leader(), c.Follower()} {
 		for _, token := range []string{"shop-eyes", "shop-ci"} {
+			for _, path := range lists {
+				c.want(at, token, "GET /v1/"+path, 200)
+			}
 			g := c.handlers[at].(*gate)
 			unsent := maps.Clone(g.routes)
 			for _, request := range requests {
@@ -349,4 +353,17 @@ func headersFor(pattern, body string) []string {
 		return []string{"Content-Type: application/octet-stream"}
 	}
 	return nil
+}
+
+// The app is locked, because no command with user: auto can run here. Its token still reads it.
+func TestLimitedTokenGetsTheUsageOfItsApps(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
+	t.Parallel()
+	c := startWithTokens(t, 1, 0)
+	for _, app := range []string{"shop", "shop2", "pr-1"} {
+		c.want("n1", "root", "PUT /v1/supervisors/"+app+` {"children": [{"id": "a", "command": "/bin/sleep", "args": [1000]}]}`, 200)
+	}
+	c.want("n1", "root", createToken("eyes2", Viewer, `, "scope": {"apps": ["shop", "pr-*", "pr-1", "missing"]}`), 200)
+	c.await("n1", "root", "GET /v1/usage", 200, `"commands":3`)
+	c.want("n1", "eyes2", "GET /v1/usage?limit=1&sort=name", 200, `"commands":2`, `"pr-1"`)
 }

@@ -14,7 +14,7 @@ type Token struct {
 	Expires int64    `cbor:"5,keyasint,omitempty"` // likewise; 0 means never
 	// Scope limits the token to apps, in the form of auth.Grant. Role is then one that grants nothing, because
 	// an earlier release drops this field.
-	Scope string `json:"limiting a token to apps" cbor:"1730,keyasint,omitempty" since:"13"`
+	Scope string `json:"scope" cbor:"1730,keyasint,omitempty" since:"13"`
 }
 
 // TokenList holds the tokens that have replaced the nodes' tokens files. It is immutable.

@@ -146,7 +146,8 @@ func (n adapter) Console(ctx context.Context, k sup.Key, program console.ExecReq
 // Usage returns the CPU and memory usage of running commands across the cluster. Nodes that do not
 // respond are listed in the result with an error.
 func (n *Node) Usage(ctx context.Context, q sup.UsageQuery) (sup.Usage, error) {
-	if q.Supervisor != "" && q.Child == "" { // a misspelled name must not look like an idle tree
+	isPrefix := strings.HasSuffix(string(q.Supervisor), "*")
+	if q.Supervisor != "" && q.Child == "" && !isPrefix { // a misspelled name must not look like an idle tree
 		exists := backend.Query{Kind: backend.QuerySupervisor, Supervisor: q.Supervisor}
 		if i := strings.LastIndexByte(string(q.Supervisor), '/'); i >= 0 {
 			exists = backend.Query{Kind: backend.QueryChild, Supervisor: q.Supervisor[:i], Child: sup.ChildID(q.Supervisor[i+1:])}

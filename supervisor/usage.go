@@ -38,7 +38,7 @@ func (q UsageQuery) Matches(k Key) bool {
 		return k == Key{Supervisor: q.Supervisor, Child: q.Child}
 	}
 	if prefix, ok := strings.CutSuffix(string(q.Supervisor), "*"); ok { // for a token that is limited to such apps
-		return strings.HasPrefix(string(k.Supervisor), prefix)
+		return strings.HasPrefix(k.String(), prefix)
 	}
 	if number, ok := strings.CutPrefix(k.String(), string(q.Supervisor)+"."); ok && strings.Trim(number, "0123456789") == "" {
 		return true // a replica of the set

@@ -77,6 +77,13 @@ func runTutorial(t *testing.T, system, prepareHosts string) {
 	runWithBucket(t, slices.Concat(tutorialSteps(t, system, "1 2 3", prepareHosts), []step{{run: connectOut}}, fromCI.steps(t), removal.steps(t)))
 }
 
+func TestFiveAppsNeedOnlyTheirOwnTokens(t *testing.T) {
+	machine.SkipUnlessRelease(t) // TestTutorial follows the CI guide for every change
+	t.Parallel()
+	runWithBucket(t, slices.Concat(tutorialSteps(t, "", "1 2 3", ""), fromCI.steps(t),
+		[]step{{run: read(t, "testdata/five-apps.sh"), expect: []string{"…", "passed"}}}))
+}
+
 // The tutorial's cluster gets a staging site, is cleaned up, sees a colleague leave, and loses two of its hosts.
 func TestOperatorKeepsTheTutorialsAppWorking(t *testing.T) {
 	machine.SkipUnlessRelease(t)

@@ -15,7 +15,7 @@ const otherApp = "another app"
 // messageFields are the names of the fields in which supnode explains something. Such a message about one app can
 // name a child of another, as in "port 80 is in use by blog/web".
 var messageFields = []string{
-	"Advice", "Blocked", "Cause", "Detail", "Error", "Failure", "Message", "PendingReason", "Problem", "Problems", "Reason",
+	"Advice", "Blocked", "Cause", "Detail", "Error", "Failure", "Hold", "Message", "PendingReason", "Problem", "Problems", "Reason",
 	"Refused", "Remedy", "Title", "Unready", "Waiting", "Warnings",
 }
 

@@ -162,6 +162,8 @@ func changesSecret(c *Checker, cmd fsm.Command, _ form) *sup.Problem {
 	switch p := c.checkOperator(); {
 	case p != nil:
 		return p
+	case !c.mayRead(name) && c.scope.HasApp(c.ownerOf(name)): // that app is locked
+		return c.CheckChange(c.ownerOf(name))
 	case !c.mayRead(name):
 		return c.grant.Refuse("may not change the secret %.140q; begin the name with that of an app and a dot, as in %s.NAME",
 			name, c.exampleApp())

@@ -250,6 +250,7 @@ func TestHostAccessLocksAnAppUntilItIsRemoved(t *testing.T) {
 		}
 		w.want("a restart while "+state, w.checker(operator).CheckRequest(restart), "can only read shop")
 		w.want("a harmless manifest while "+state, w.checker(operator).CheckRequest(apply(manifest(t, "shop", container))), "can only read")
+		w.want("a put while "+state, w.checker(operator).CheckRequest(fsm.Command{PutSecret: &fsm.PutSecret{Name: "shop.a"}}), "can only read")
 		w.want("its secret while "+state, w.checker(operator).CheckRequest(preview), "secret")
 	}
 	w.apply("shop", auto+`, "secrets": {"A": "shop-db"}`)
