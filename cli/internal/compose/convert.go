@@ -195,6 +195,7 @@ func (c *converter) checkProject() {
 	for _, key := range []string{"name", "include", extension} {
 		c.checkUnset(c.Scalars(key))
 	}
+	c.checkReferences(c.At(), slices.Concat(c.dotEnv.Unset["COMPOSE_PROJECT_NAME"], c.dotEnv.Unset["COMPOSE_PROFILES"]))
 	if found := c.Find("version"); len(found) > 0 {
 		c.warn(found[0], "version is ignored: %s", keys.Rules["version"].Reason)
 	}

@@ -202,6 +202,34 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
+func TestValueThatAnUnsetVariableCutsIsNeverUsed(t *testing.T) {
+	const head, want = "services:\n  a:\n    image: x\n    ", "refers to a variable that is not set"
+	files := []string{".env", "PASSWORD=a$s3cret", "a.env", "URL=db://u:${PASSWORD:-b}@db"}
+	for _, text := range []string{
+		"environment: [PASSWORD]",
+		"environment: {PASSWORD: }",
+		"env_file: a.env",
+		"build: {context: ., args: [PASSWORD]}",
+		"build: {context: ., secrets: [s]}\nsecrets: {s: {environment: PASSWORD}}",
+		"secrets: [s]\nsecrets: {s: {environment: PASSWORD}}",
+	} {
+		if _, err := convertText(t, head+text, Known{}, files...); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want a refusal with %q", text, err, want)
+		}
+	}
+	_, err := Load(t.Context(), Options{Files: []File{{"compose.yaml", []byte(head)}}, EnvFiles: []string{".env", "a.env"}})
+	if !strings.Contains(fmt.Sprint(err), want) {
+		t.Errorf("a second --env-file: got %v, want a refusal with %q", err, want)
+	}
+	_, err = convertText(t, head, Known{}, ".env", "COMPOSE_PROJECT_NAME=shop$suffix")
+	if !strings.Contains(fmt.Sprint(err), want) {
+		t.Errorf("the project's name: got %v, want a refusal with %q", err, want)
+	}
+	if _, err := convertText(t, head+"environment: {PASSWORD: own}", Known{}, files...); err != nil {
+		t.Errorf("a project that does not use the value: %v", err)
+	}
+}
+
 func TestMissingEnvFileIsReportedOnce(t *testing.T) {
 	const text = "services:\n  a: {image: x, env_file: .env, user: $A}\n  b: {image: x, env_file: .env, user: $A}"
 	_, err := convertText(t, text, Known{}, ".env.example", "A=1")

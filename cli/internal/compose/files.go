@@ -51,6 +51,7 @@ func (s *service) convertEnvironment() {
 	}
 	for _, file := range s.config.EnvFiles {
 		at := s.Item(path.Base(file.Path), s.path("env_file")...)
+		s.checkReferences(at, s.dotEnv.UsedBy(s.local(file.Path)))
 		values, err := vars.Read(s.local(file.Path), file.Format, s.Project.config.Environment, own, env)
 		if refs, ok := errors.AsType[vars.UnsetError](err); ok {
 			s.checkReferences(at, refs)
@@ -106,6 +107,7 @@ func (s *service) mountDeclared(section string, ref types.FileReferenceConfig, t
 	if ref.Mode != nil {
 		mode = fmt.Sprintf("%04o", *ref.Mode&0o777)
 	}
+	s.checkReferences(at, s.dotEnv.Unset[f.Environment])
 	var err error
 	switch _, set := s.Project.config.Environment[f.Environment]; {
 	case bool(f.External):

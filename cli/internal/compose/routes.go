@@ -25,11 +25,13 @@ func (s *service) convertRoute() {
 	if written != nil {
 		at = s.place(extension, "route")
 	}
-	if written == nil || len(r.Refusals) > 0 { // an unset variable is the likely cause
-		isOther := func(e entry) bool { return !proxylabels.IsRouting(cmp.Or(e.Key, e.Value).Value) }
-		for _, labels := range slices.Concat(s.Find(s.path("labels")...), s.Find(s.path("deploy", "labels")...)) {
-			s.checkUnset(slices.DeleteFunc(labels.Scalars(), isOther))
-		}
+	needsVariables := proxylabels.IsOpenIfEmpty // a written route replaces the other labels
+	if written == nil || len(r.Refusals) > 0 {  // an unset variable is the likely cause
+		needsVariables = proxylabels.IsRouting
+	}
+	isOther := func(e entry) bool { return !needsVariables(cmp.Or(e.Key, e.Value).Value) }
+	for _, labels := range slices.Concat(s.Find(s.path("labels")...), s.Find(s.path("deploy", "labels")...)) {
+		s.checkUnset(slices.DeleteFunc(labels.Scalars(), isOther))
 	}
 	for _, text := range r.Refusals {
 		s.refuse(at, "%s", text)

@@ -132,6 +132,23 @@ func TestRouteNeverDropsTheProtectionOfLabels(t *testing.T) {
 	}
 }
 
+// A machine that lacks .env must not deploy the site without its protection.
+func TestUnsetVariableDoesNotOpenAWrittenRoute(t *testing.T) {
+	const refusal = "the variable UNSET is not set"
+	for _, c := range []struct{ fields, want string }{
+		{labels(host + uses + "$UNSET"), refusal},
+		{"labels: ['" + router + "middlewares=gzip,${UNSET}']", refusal},
+		{labels(host + uses + "c, " + middleware + "c.chain.middlewares: $UNSET"), refusal},
+		{labels(host + router + "entryPoints: $UNSET"), refusal},
+		{labels(router + "rule: 'Host(`$UNSET`)'"), `{"hosts":["b.test"]`},
+	} {
+		_, got := routeOf(t, "expose: [80], x-supnode: {route: b.test}, "+c.fields, Options{})
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %s, want %s", c.fields, got, c.want)
+		}
+	}
+}
+
 func TestWrittenRouteCompletesTheLabels(t *testing.T) {
 	protected := labels(host + uses + "m, " + middleware + "m.basicauth.users: 'me:$$apr1$$hunter2'")
 	prefixed := labels(router + "rule: 'Host(`a.test`, `b.test`) && PathPrefix(`/api`)'")

@@ -30,6 +30,13 @@ func IsRouting(text string) bool {
 	return strings.HasPrefix(key, "traefik.") || caddyLabel.MatchString(key) || isNginxVariable(name)
 }
 
+// IsOpenIfEmpty reports whether a label may restrict access, but admits everyone if its variables are empty. text begins
+// with its name.
+func IsOpenIfEmpty(text string) bool {
+	key, _, _ := strings.Cut(strings.ToLower(text), "=")
+	return IsRouting(text) && (strings.HasSuffix(key, ".middlewares") || strings.HasSuffix(key, ".entrypoints"))
+}
+
 // labelsOf returns the routing labels and variables of a service, sorted by key.
 func labelsOf(project *types.Project, service types.ServiceConfig) []label {
 	byKey := map[string]label{}

@@ -6,9 +6,12 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/supnode/supnode/internal/manifest/yamlfile"
 )
 
 // DotEnv describes the files from which a project takes the variables that it interpolates.
@@ -34,6 +37,9 @@ func ReadDotEnv(dir string, files []string, env types.Mapping) (DotEnv, error) {
 	}
 	all := types.Mapping{}
 	for _, file := range files {
+		if refs := d.UsedBy(file); refs != nil { // Unset could not tell which of its values are faulty too
+			return d, refs
+		}
 		values, err := Read(file, "", env, all)
 		unset, isUnset := errors.AsType[UnsetError](err)
 		if err != nil && !isUnset {
@@ -49,4 +55,19 @@ func ReadDotEnv(dir string, files []string, env types.Mapping) (DotEnv, error) {
 	}
 	env.Merge(all)
 	return d, nil
+}
+
+// anyReference matches the beginning of a reference, with or without a default.
+var anyReference = regexp.MustCompile(`\$\{?(\w+)`)
+
+// UsedBy returns the faults of the values to which another file of variables refers.
+func (d DotEnv) UsedBy(file string) (refs UnsetError) {
+	if info, err := os.Stat(file); len(d.Unset) == 0 || err != nil || !info.Mode().IsRegular() {
+		return nil // a pipe can be read only once
+	}
+	text, _ := yamlfile.Read(file) // Read reports a failure
+	for _, m := range anyReference.FindAllSubmatch(text, -1) {
+		refs = append(refs, d.Unset[string(m[1])]...)
+	}
+	return refs
 }
