@@ -66,7 +66,7 @@ func (n *Node) execute(ctx context.Context, cmd fsm.Command, key string, committ
 		err = reply.Problem
 	case errors.As(err, new(*sup.OlderNodesError)):
 		err = cmp.Or(request.CheckSchedules(cmd, n.version()), err)
-	case err != nil && ctx.Err() != nil && rpc.ClientOf(ctx) == nil: // a client of the HTTP API has left
+	case err != nil && ctx.Err() != nil && rpc.ClientOf(ctx) == nil: // a client of the HTTP API gets no such error
 		if why := n.waitReason(cmd); why != "" {
 			err = fmt.Errorf("%s: %w", why, err)
 		}
