@@ -60,19 +60,19 @@ func (c *converter) checkReferences(at entry, refs vars.UnsetError) {
 }
 
 // checkInherited checks the variables that a key takes from .env by their names, without an interpolation.
-func (s *service) checkInherited(key string, values types.MappingWithEquals) {
+func (c *converter) checkInherited(at entry, values types.MappingWithEquals) {
 	for _, name := range sortedKeys(values) {
-		if value := values[name]; value != nil && *value == s.Project.config.Environment[name] {
-			s.checkReferences(s.place(key), s.dotEnv.Unset[name])
+		if value := values[name]; value != nil && *value == c.config.Environment[name] {
+			c.checkReferences(at, c.dotEnv.Unset[name])
 		}
 	}
 }
 
 // checkVariables checks the variables that a service uses.
 func (s *service) checkVariables() {
-	s.checkInherited("environment", s.config.Environment)
+	s.checkInherited(s.place("environment"), s.config.Environment)
 	if build := s.config.Build; build != nil {
-		s.checkInherited("build", build.Args)
+		s.checkInherited(s.place("build"), build.Args)
 		for _, ref := range build.Secrets {
 			s.checkReferences(s.place("build"), s.dotEnv.Unset[s.Project.config.Secrets[ref.Source].Environment])
 		}
