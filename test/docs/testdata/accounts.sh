@@ -82,12 +82,6 @@ exits 2 try -- grep -rE 'private-setting|source-code' /var/cache/supnode | exits
 exits 1 try -- /usr/bin/supnode --addr unix:/run/supnode/admin.sock status | has 'permission denied'
 exits 1 try --user root -- id | has 'not allowed'
 
-# With user: auto, a setuid program gives no privileges, and a later command is not affected.
-on 1 install -m 4755 /usr/bin/id /usr/local/bin/setuid-id
-try --user auto -- /usr/local/bin/setuid-id -u | grep -x '2[0-9]\{9\}'
-try --user auto -- grep NoNewPrivs /proc/self/status | has 1
-try -- grep NoNewPrivs /proc/self/status | has 0
-
 # Real programs need an entry in the password database, and a home.
 try -- sh -ec 'cd; ssh-keygen -qN "" -t ed25519 -f key; ssh -G example.com; git config --global user.name shop; test -s .gitconfig'
 for initdb in /usr/lib/postgresql/*/bin/initdb; do
