@@ -51,6 +51,8 @@ func TestYAMLExamplesAreValid(t *testing.T) {
 				switch fields, isMap := value.(map[string]any); {
 				case !isMap:
 					checkManifest(t, "children:"+indented)
+				case fields["jobs"] != nil:
+					checkWorkflow(t, block[1])
 				case fields["services"] != nil, fields["x-supnode"] != nil, fields["scrape_configs"] != nil: // for Compose and Prometheus
 				case fields["children"] != nil, fields["child_template"] != nil, fields["backups"] != nil:
 					checkManifest(t, block[1])
@@ -64,6 +66,20 @@ func TestYAMLExamplesAreValid(t *testing.T) {
 	}
 	if checked == 0 {
 		t.Error("found no YAML examples")
+	}
+}
+
+// checkWorkflow parses the supnode commands in the steps of a workflow for GitHub Actions.
+func checkWorkflow(t *testing.T, workflow string) {
+	t.Helper()
+	steps := regexp.MustCompile(`(?m)- run: supnode (.*)$`).FindAllStringSubmatch(workflow, -1)
+	if len(steps) == 0 {
+		t.Errorf("no step runs supnode:\n%s", workflow)
+	}
+	for _, step := range steps {
+		if err := parseCommandLine(shellWord.FindAllString(step[1], -1), true); err != nil {
+			t.Errorf("supnode %s: %v", step[1], err)
+		}
 	}
 }
 

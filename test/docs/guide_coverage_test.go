@@ -86,6 +86,7 @@ var otherExamples = map[string]map[string]string{
 		"backups history":  "TestVolumesAreRestoredWithEachMethod, with the time of its own backup",
 		"Type yes":         "shows times and sizes that differ in each run",
 	},
+	"ci.md": {"runs-on:": "needs GitHub; TestYAMLExamplesAreValid checks its supnode command"},
 	"deployments.md": {
 		"manage.py, migrate": "TestGuideMigratesDjango",
 		"manage.py migrate":  "TestGuideMigratesDjango",
