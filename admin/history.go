@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"time"
@@ -169,8 +170,8 @@ func (l *changeList) refuseMissingBundle() {
 	}
 }
 
-// rollbackTarget returns a revision, and warnings about changes that are easily overlooked: counts,
-// because scaling records no revision, and the values of generated secrets.
+// rollbackTarget returns the manifest that a rollback applies, and warnings about what is easily overlooked: counts,
+// because scaling records no revision, the protection that routes keep, and the values of generated secrets.
 func (a *api) rollbackTarget(ctx context.Context, n sup.Name, revision uint64) (*sup.Spec, []warning.Warning, error) {
 	target, err := a.node.Read(ctx, backend.Query{Kind: backend.QueryManifest, Supervisor: n, Revision: &revision})
 	if err != nil {
@@ -180,7 +181,16 @@ func (a *api) rollbackTarget(ctx context.Context, n sup.Name, revision uint64) (
 	if err != nil { // it is stopping, or its children were not retained
 		return target.Manifest, nil, nil
 	}
-	warnings, named := warning.List(warning.Count, countChanges(n, current.Manifest, target.Manifest)...), current.Manifest.SecretNames()
+	manifest, protected, p := fsm.KeepProtection(target.Manifest, current.Manifest)
+	if p != nil {
+		return nil, nil, p
+	}
+	warnings := warning.List(warning.Count, countChanges(n, current.Manifest, &manifest)...)
+	for _, child := range protected {
+		warnings = append(warnings, warning.List(warning.Setting, fmt.Sprintf(
+			"the route of %s keeps its password or allow, which the revision lacks; only an apply removes them", child))...)
+	}
+	named := current.Manifest.SecretNames()
 	if slices.ContainsFunc(target.Manifest.SecretNames(), func(name string) bool {
 		return fsm.LooksGenerated(n, name) && !slices.Contains(named, name)
 	}) {
@@ -188,5 +198,5 @@ func (a *api) rollbackTarget(ctx context.Context, n sup.Name, revision uint64) (
 			warning.List(warning.Setting,
 				"the revision restores the earlier values of variables and secrets, including passwords")...)
 	}
-	return target.Manifest, warnings, nil
+	return &manifest, warnings, nil
 }

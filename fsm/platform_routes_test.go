@@ -98,3 +98,38 @@ func TestMaintenanceOutlastsAStop(t *testing.T) {
 	p.run("finish")
 	p.want("notice after a resume", p.s.Services().Routes[0].InMaintenance(), "true")
 }
+
+func TestRollbackOpensNoRoute(t *testing.T) {
+	const site, api = `"hosts": ["a.test"]`, `"hosts": ["a.test"], "path": "/api"`
+	const password, list = `, "password": "users"`, `, "allow": ["::1"]`
+	web, protected := routed("web", site), routed("web", site+password)
+	rollBack := func(p *player) {
+		p.run("finish | advance 1m | finish")
+		p.ask(Command{Rollback: &Rollback{Name: appName, Revision: 1}})
+	}
+	for name, c := range map[string]struct{ revision, current, want string }{
+		"both fields":     {web, routed("web", site+password+list), "a.test/ users[::1] 1"},
+		"an earlier list": {routed("web", site+`, "allow": ["::2"]`), routed("web", site+password+list), "a.test/ users[::2] 1"},
+		"another child":   {routed("old", site), protected, "a.test/ users[] 1"},
+		"another host":    {routed("web", `"hosts": ["b.test"]`), protected, "b.test/ users[] 1"},
+		"a path below":    {web + "," + routed("api", api), protected, "a.test/ users[] 1; a.test/api users[] 1"},
+		"an exempt path": {
+			web + "," + routed("api", api), protected + "," + routed("api", api+`, "password": "off"`),
+			"a.test/ users[] 1; a.test/api open 1",
+		},
+		"an open site": {protected, web, "a.test/ users[] 1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := startRouted(t, format.Version, c.revision)
+			p.deploy(c.current, "v2")
+			rollBack(p)
+			p.run("finish | advance 1m | finish")
+			p.wantOutcome("")
+			p.want("routes", p.guards(), c.want)
+		})
+	}
+	p := startRouted(t, format.Version, strings.Replace(web, "{", `{"publish": "0.0.0.0:8080", `, 1))
+	p.deploy(protected, "v2")
+	rollBack(p)
+	p.wantOutcome("conflict")
+}

@@ -297,6 +297,11 @@ func (s *State) resolveRollback(c *Rollback) (*ApplyManifest, *sup.Problem) {
 	if p != nil {
 		return nil, p
 	}
+	if current, missing := s.Manifest(c.Name, 0); missing == nil {
+		if spec, _, p = KeepProtection(&spec, &current); p != nil {
+			return nil, p
+		}
+	}
 	if rec := s.Supervisor(c.Name); rec != nil && rec.Spec.Origin != nil && s.has(feature.ExplicitProjects) {
 		spec.Origin = rec.Spec.Origin // it says who may deploy the app, and is no part of a release
 	}

@@ -19,6 +19,7 @@ var mayWrite = map[string]string{
 	"State.withCurrentSubtrees":     "it modifies a copy of the children",
 	"tree.retainedSpec":             "it fills a slice that it has just made",
 	"Uniform":                       "it modifies a copy of the children",
+	"KeepProtection":                "it modifies a clone of the revision",
 	"Scale.Resize":                  "it modifies copies of the manifest",
 	"Scale.replaceSet":              "it modifies the copies that Resize makes",
 	"supervisor.prospectsOfInitial": "it modifies a copy of a spec",
