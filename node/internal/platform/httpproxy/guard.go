@@ -87,8 +87,21 @@ func (x *exchange) recheck() {
 	x.rechecks, x.again = x.rechecks+1, true
 }
 
-// isRevoked reports whether the current table would refuse a request that an earlier one has admitted.
+// Supersede ends the streams that have not passed the given rules of their route. It is for a proxy that gets no more
+// tables, and whose clients reconnect to its successor. rules has Guard.Rules of each route with a guard.
+func (p *Proxy) Supersede(rules map[string]string) {
+	p.mu.Lock()
+	p.laterRules = rules
+	keep := p.keep
+	p.mu.Unlock()
+	p.Retain(keep)
+}
+
+// isRevoked reports whether the current rules would refuse a request that earlier ones have admitted. It needs the lock.
 func (p *Proxy) isRevoked(x *exchange) bool {
+	if rules, isGuarded := p.laterRules[x.Route]; isGuarded && rules != x.route.Guard.Rules {
+		return true
+	}
 	g := p.cluster.Table().Routes[x.Route].Guard
 	switch {
 	case g.Rules == x.route.Guard.Rules:

@@ -119,10 +119,11 @@ type Proxy struct {
 	logins      *logins
 	compressing chan struct{} // one element for each response that is being compressed
 
-	mu      sync.Mutex
-	pools   map[any]*pool // by Replica.ID
-	streams map[*response]bool
-	keep    func(id any) bool // from the last call of Retain
+	mu         sync.Mutex
+	pools      map[any]*pool     // by Replica.ID
+	laterRules map[string]string // see Supersede
+	streams    map[*response]bool
+	keep       func(id any) bool // from the last call of Retain
 }
 
 // New returns a Proxy.

@@ -9,8 +9,8 @@
 // socket.
 //
 // The proxy exits when its control socket closes. Before a restart in place, the node retires it: the
-// proxy stops accepting and exits after its last connection. A retired proxy exchanges no messages, so
-// both ends of the protocol are always the same binary.
+// proxy stops accepting and exits after its last connection. A retired proxy only learns which routes have
+// new rules, so both ends of the rest of the protocol are always the same binary.
 //
 // # Limits
 //

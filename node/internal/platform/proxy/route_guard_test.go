@@ -198,3 +198,16 @@ func TestWaitForAReplicaEndsAtItsDeadline(t *testing.T) {
 		}
 	})
 }
+
+func TestRetiredProxyEndsTheStreamsOfARouteWithNewRules(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, &admitsTests)
+	webSocket := s.openWebSocket(s.back)
+	s.back.Pause(t.Context())()
+	s.tell(s.back, s.table(&admitsTests, true))
+	if s.get(s.back, await.Timeout) != http.StatusOK || ping(webSocket) != nil {
+		t.Fatal("a restart in place has ended the WebSocket, although the rules are the same")
+	}
+	s.tell(s.back, s.table(&admitsOthers, true))
+	s.awaitEnd(webSocket)
+}

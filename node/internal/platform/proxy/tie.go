@@ -2,7 +2,6 @@ package proxy
 
 import (
 	"context"
-	"io"
 	"net"
 	"os"
 
@@ -48,7 +47,14 @@ func (m *Manager) record() {
 
 // watchTie ends the proxy when its tie closes. It runs until then, or until the process exits.
 func (s *server) watchTie(tie *os.File, exit context.CancelFunc) {
-	_, _ = io.Copy(io.Discard, tie)
+	if conn, err := unixConn(tie); err == nil {
+		node := newControl(conn)
+		for m, err := node.receive(); err == nil; m, err = node.receive() {
+			if m.Op == opRules {
+				s.router.proxy.Supersede(m.Rules)
+			}
+		}
+	}
 	exit()
 	s.node.conn.Close()
 }
