@@ -88,7 +88,7 @@ func (n *Node) mayBeRecorded(key string, reply fsm.Outcome, err error) (known bo
 // submit sends req to the leader, retrying until it gets an answer.
 func (n *Node) submit(ctx context.Context, req request.Envelope) (reply fsm.Outcome, err error) {
 	if rpc.ClientOf(ctx) != nil {
-		done, err := n.writes.Take(ctx)
+		done, err := n.writes.Take(ctx, func() bool { return n.isPending(req.Command.Request.Key) })
 		if err != nil {
 			return reply, err
 		}
@@ -117,15 +117,19 @@ func (n *Node) maybeCommitted(p *sup.Problem) *sup.Problem {
 	return &annotated
 }
 
+// isPending reports whether the local replica, if there is one, has a request that awaits its outcome.
+func (n *Node) isPending(key string) (pending bool) {
+	if s := n.server(); s != nil {
+		s.replica.FSM.View(func(s *fsm.State) { _, pending, _ = s.Outcome(key) })
+	}
+	return pending
+}
+
 // waitReason describes what a pending command waits for, if the local replica knows. That visits all children of
 // its supervisor, which a flood of abandoned requests must not cause.
 func (n *Node) waitReason(cmd fsm.Command) (why string) {
-	if s := n.server(); s != nil {
-		s.replica.FSM.View(func(s *fsm.State) {
-			if _, pending, _ := s.Outcome(cmd.Request.Key); pending {
-				why = request.WaitReason(s, cmd)
-			}
-		})
+	if s := n.server(); s != nil && n.isPending(cmd.Request.Key) {
+		s.replica.FSM.View(func(s *fsm.State) { why = request.WaitReason(s, cmd) })
 	}
 	return why
 }

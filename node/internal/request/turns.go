@@ -10,7 +10,9 @@ import (
 const (
 	// A node has turnsPerProcessor, but so few that the writes of four followers fit in the leader's rpc.MaxHandlers.
 	turnsPerProcessor, maxTurns = 16, 60
-	// maxWriteTurn is how long a write counts. After that it probably waits for a child, which costs nothing.
+	// turnCheck is how often a node looks whether a write only waits for a child, which costs nothing.
+	turnCheck = 20 * time.Millisecond
+	// maxWriteTurn is how long a write counts if the node cannot tell that, as an agent cannot.
 	maxWriteTurn = 500 * time.Millisecond
 	// abandonedTurn is how long a write still counts after its client has left, because the leader may be working on it.
 	abandonedTurn = 100 * time.Millisecond
@@ -26,21 +28,37 @@ func NewTurns() *Turns {
 	return &Turns{make(chan struct{}, min(maxTurns, turnsPerProcessor*runtime.GOMAXPROCS(0)))}
 }
 
-// Take waits for a turn. The caller must call done when its write has returned.
-func (t *Turns) Take(ctx context.Context) (done func(), err error) {
+// Take waits for a turn. The caller must call done when its write has returned. isPending reports whether the write
+// has been applied and awaits its outcome.
+func (t *Turns) Take(ctx context.Context, isPending func() bool) (done func(), err error) {
 	select {
 	case t.taken <- struct{}{}:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 	release := sync.OnceFunc(func() { <-t.taken })
-	lapse := time.AfterFunc(maxWriteTurn, release)
+	var mu sync.Mutex // guards check and ends
+	var check *time.Timer
+	ends := time.Now().Add(maxWriteTurn)
+	mu.Lock()
+	defer mu.Unlock()
+	check = time.AfterFunc(turnCheck, func() {
+		mu.Lock()
+		defer mu.Unlock()
+		if time.Now().Before(ends) && !isPending() {
+			check.Reset(turnCheck)
+		} else {
+			release()
+		}
+	})
 	return func() {
-		if ctx.Err() != nil {
-			lapse.Reset(abandonedTurn)
+		mu.Lock()
+		defer mu.Unlock()
+		if ends = time.Now(); ctx.Err() != nil {
+			ends = ends.Add(abandonedTurn)
 			return
 		}
-		lapse.Stop()
+		check.Stop()
 		release()
 	}, nil
 }
