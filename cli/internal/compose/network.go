@@ -3,6 +3,7 @@ package compose
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -19,7 +20,11 @@ import (
 // checkNetworks checks the declarations of the networks, and finds out whether they must be enforced.
 func (c *converter) checkNetworks() {
 	c.mergesNetworks = slices.ContainsFunc(c.services, func(s *service) bool { return s.accepts("networks") })
-	c.isSeparated = !c.mergesNetworks && networks.Separate(c.Project.config, c.configs())
+	all := c.configs()
+	if !c.known.Version12 { // run --from can start these
+		all = slices.AppendSeq(all, maps.Values(c.Project.config.DisabledServices))
+	}
+	c.isSeparated = !c.mergesNetworks && networks.Separate(c.Project.config, all)
 	for _, s := range c.services {
 		for _, name := range sortedKeys(s.config.Networks) {
 			s.declared("networks", name)

@@ -189,3 +189,12 @@ func FuzzRule(f *testing.F) {
 		}
 	})
 }
+
+func TestNetworksAlsoSeparateAnInactiveService(t *testing.T) {
+	const text = "networks: {back: {}}\nservices: {db: {image: x, networks: [back]}, tool: {image: x, profiles: [tools]}}"
+	var manifest sup.Spec
+	must(0, json.Unmarshal(must(convertText(t, text, Known{})).Manifest, &manifest))
+	if db := manifest.Children[0]; len(manifest.Children) != 2 || string(db.FlatCommand.Networks) != `["back"]` {
+		t.Errorf("the children are %s, want db in the network back and tool", must(json.Marshal(manifest.Children)))
+	}
+}
