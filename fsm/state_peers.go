@@ -42,7 +42,8 @@ var interpreters = regexp.MustCompile(`^(a|ba|da|k|z)?sh$|^(python|pypy|ruby|per
 var preambles = regexp.MustCompile(`^(-.*|pipefail|errexit|nounset|xtrace|run|\w+=\S*)$`)
 
 // scriptOf returns the script of a command that is a shell or an interpreter, and otherwise "". That is its first
-// argument that says what runs, such as a file, a module or the text after -c.
+// argument that says what runs, such as a file, a module or the text after -c. Apply depends on the result, so
+// this must not follow package cmdline, whose guesses may improve in any release.
 func scriptOf(c *sup.ChildSpec) string {
 	command, _ := sup.ParseExecArgs(c.Args) // an invalid command does not start
 	if c.Behavior != sup.ExecBehavior || command.Image != "" || !interpreters.MatchString(path.Base(command.Command)) {

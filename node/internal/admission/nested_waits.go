@@ -7,6 +7,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/format/feature"
 	"github.com/supnode/supnode/internal/manifest/warning"
+	"github.com/supnode/supnode/node/internal/request"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -34,9 +35,8 @@ func (r *candidate) deferNestedWaits(context.Context) *sup.Problem {
 
 // keepIntensities reports whether it has changed m, the manifest of supervisor n.
 func keepIntensities(s *fsm.State, n sup.Name, m *sup.Spec, isInGroup bool) (changed bool) {
-	waiting := sup.DefaultIntensity
-	waiting.Exceeded = sup.ExceededWait
-	if rec := s.Supervisor(n); isInGroup && rec != nil && *m.Intensity == waiting && *rec.Spec.Intensity == sup.DefaultIntensity {
+	rec := s.Supervisor(n)
+	if isInGroup && rec != nil && request.WaitsByDefault(m) && *rec.Spec.Intensity == sup.DefaultIntensity {
 		m.Intensity, changed = new(sup.DefaultIntensity), true
 	}
 	for _, c := range m.Children {

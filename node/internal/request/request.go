@@ -152,21 +152,22 @@ func WithEarlierIntensity(cmd fsm.Command) (_ fsm.Command, ok bool) {
 		stopSubtrees(spec)
 		return cmd, true
 	}
-	if !waitsByDefault(spec) {
+	if !WaitsByDefault(spec) {
 		return cmd, false
 	}
 	spec.Intensity = new(sup.DefaultIntensity)
 	return cmd, true
 }
 
-func waitsByDefault(s *sup.Spec) bool {
+// WaitsByDefault reports whether a prepared manifest has the restart intensity that it gets by leaving that out.
+func WaitsByDefault(s *sup.Spec) bool {
 	in := *s.Intensity
 	in.Exceeded = ""
 	return s.Intensity.Waits() && in == sup.DefaultIntensity
 }
 
 func hasWaitingSubtree(c sup.ChildSpec) bool {
-	return c.Supervisor != nil && waitsByDefault(c.Supervisor)
+	return c.Supervisor != nil && WaitsByDefault(c.Supervisor)
 }
 
 func stopSubtrees(s *sup.Spec) {
