@@ -49,7 +49,8 @@ func keyPath(k sup.Key) sup.Name    { return k.Supervisor }
 
 func ownPorts(s *auth.Scope, list *portList) {
 	list.Ports = own(s, list.Ports, func(p sup.PortInfo) sup.Name { return p.Supervisor })
-	list.Routes = own(s, list.Routes, func(r sup.RouteInfo) sup.Name { return r.Supervisor })
+	routePath := func(r sup.RouteInfo) sup.Name { return r.Supervisor }
+	list.Routes, list.Stopped = own(s, list.Routes, routePath), own(s, list.Stopped, routePath)
 }
 
 // ownProblems also keeps the kinds of the nodes' problems, but not their details, which can name any app.

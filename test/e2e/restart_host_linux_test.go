@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -60,7 +61,7 @@ func serveWeb() {
 		defer answer.Body.Close()
 		io.Copy(w, answer.Body)
 	})
-	panic(http.ListenAndServe("127.0.0.1:"+os.Getenv("PORT"), nil))
+	panic(http.ListenAndServe(cmp.Or(os.Getenv("LISTEN_HOST"), "127.0.0.1")+":"+os.Getenv("PORT"), nil))
 }
 
 // host is a node whose binary is installed as a symbolic link. Its scripts talk only to that node.

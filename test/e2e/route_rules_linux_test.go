@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"strings"
@@ -137,6 +138,9 @@ func TestRulesOfARouteChangeAtOnceWithoutARestart(t *testing.T) {
 	s.Run(s.manifest("shop", "1", protected), "node n3 is down or has not confirmed")
 	s.expect("", "401")
 	s.omits(s.manifest("shop", "1", protected), "n3")
+	s.Run("supnode rollback --dry-run shop", "keeps its password")
+	s.Run("supnode rollback --watch 0 shop", "keeps its password")
+	s.expect("", "401")
 	s.Run("echo anna:three | supnode secrets put users", "node n3 is down")
 }
 
@@ -147,13 +151,14 @@ func TestStoppedAppAnswersUntilItsRouteIsClaimed(t *testing.T) {
 	s.await("/slow", "200")
 	s.Run("supnode stop api")
 	s.await("/api/slow", "503 This site is not running")
+	s.Run("supnode status", "/api answers 503, because api is stopped")
 	s.Run("supnode rm --force api && supnode stop shop")
 	s.await("/", "503 This site is not running")
 
 	s.Terminate("n2")
 	s.StartNodes("n2")
 	s.await("/", "503 This site is not running") // n2 has fetched the certificate again
-	s.omits("supnode status", "shop.test")
+	s.omits("supnode status | grep -v 'is stopped$'", "shop.test")
 	s.Refuses("supnode certificates renew shop.test", "no route has the host")
 
 	// Only the stopped app uses the listener, which gives way.
@@ -168,4 +173,42 @@ func TestStoppedAppAnswersUntilItsRouteIsClaimed(t *testing.T) {
 	s.await("/slow", "200")
 	s.Run("supnode rm --force next")
 	s.await("/", "dial tcp") // the route does not return to shop
+}
+
+func TestProtectedCommandAcceptsOnlyLoopbackConnections(t *testing.T) {
+	t.Parallel()
+	machine.NeedPidfds(t)
+	_, port, _ := net.SplitHostPort(machine.Addr())
+	direct := net.JoinHostPort(ownAddress(t), port) // the kernel treats it like a connection from another host
+	isOpen := func() bool { _, err := harness.Get(direct); return err == nil }
+	s := startSites(t)
+	apply := func(rules string) {
+		command := s.manifest("shop", "1", "port: "+port+", route: {hosts: [shop.test]"+rules+"}")
+		s.Run("sed -i 's/ROLE: web/&, LISTEN_HOST: 0.0.0.0/' shop.yaml && " + command)
+	}
+	apply("")
+	s.await("/", "200")
+	process := s.visit("n1", "/slow", "")
+	await.True(t, "the port of the open site answers", isOpen)
+
+	s.Run("echo anna:one | supnode secrets put users")
+	apply(", password: users")
+	await.True(t, "the port is closed", func() bool { return !isOpen() })
+	s.expect("anna:one", process)
+
+	s.Run("supnode restart shop/web")
+	await.True(t, "the route works", func() bool { return strings.HasPrefix(s.visit("n2", "/", "anna:one"), "200") })
+	await.True(t, "the port of the next process is closed", func() bool { return !isOpen() })
+}
+
+// ownAddress returns an IPv4 address of this host other than a loopback address.
+func ownAddress(t *testing.T) string {
+	addrs, _ := net.InterfaceAddrs()
+	for _, addr := range addrs {
+		if n, ok := addr.(*net.IPNet); ok && n.IP.To4() != nil && !n.IP.IsLoopback() {
+			return n.IP.String()
+		}
+	}
+	t.Skip("the host has only loopback addresses")
+	return ""
 }

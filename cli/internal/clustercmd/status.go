@@ -238,8 +238,9 @@ func (c *command) describeBackupTasks(ctx context.Context, known bool) string {
 // is outdated unless a leader is known to answer.
 func (c *command) describePorts(ctx context.Context, known bool) string {
 	var list struct {
-		Ports  []supervisor.PortInfo
-		Routes []supervisor.RouteInfo
+		Ports   []supervisor.PortInfo
+		Routes  []supervisor.RouteInfo
+		Stopped []supervisor.RouteInfo `json:"stopped_routes"`
 	}
 	if err := lookup.Ports(ctx, c.Session, c.app, &list); err != nil {
 		return describeUnknown(err)
@@ -247,6 +248,11 @@ func (c *command) describePorts(ctx context.Context, known bool) string {
 	list.Routes = slices.DeleteFunc(list.Routes, func(r supervisor.RouteInfo) bool { return c.omits(r.Supervisor) })
 	list.Ports = slices.DeleteFunc(list.Ports, func(p supervisor.PortInfo) bool { return c.omits(p.Supervisor) })
 	lines := describeRoutes(list.Routes, known)
+	for _, r := range list.Stopped {
+		if !c.omits(r.Supervisor) {
+			lines = append(lines, fmt.Sprintf("%s answers 503, because %s is stopped", r.URL, r.Supervisor))
+		}
+	}
 	for _, p := range list.Ports {
 		lines = append(lines, fmt.Sprintf("%s to %s/%s, %s", p.Listen, p.Supervisor, p.Child, describeReady(p.Ready, known)))
 	}

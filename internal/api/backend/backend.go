@@ -70,6 +70,9 @@ type Node interface {
 	Forward(ctx context.Context, k sup.Key, name string, port int, carrier net.Conn)
 	Console(ctx context.Context, k sup.Key, program console.ExecRequest) (Tunnel, error)
 
+	// StoppedRoutes returns the routes that stopped apps keep.
+	StoppedRoutes() []sup.RouteInfo
+
 	// The CLI's uploads.
 	Bundles(ctx context.Context) ([]sup.BundleInfo, error)
 	PutBundle(ctx context.Context, archive io.Reader, want sup.Digest) (sup.BundleInfo, error)

@@ -72,6 +72,9 @@ func (*Runner) WebSocketContext(sup.Key, sup.Incarnation) context.Context {
 	return context.Background()
 }
 
+// KeepLocal does nothing.
+func (*Runner) KeepLocal(context.Context, sup.Key, sup.Incarnation, int) error { return nil }
+
 // Dial always fails.
 func (*Runner) Dial(context.Context, sup.Key, sup.Incarnation, int) (net.Conn, error) {
 	return nil, errors.New("commands require Linux")
