@@ -15,7 +15,7 @@ type Origin struct {
 	// Only a Compose project has these fields.
 	Repository          string   `json:"repository,omitempty" doc:"Host and path of a project's Git remote, followed by the directory within the repository." cbor:"1,keyasint,omitempty"`
 	Directory           string   `json:"directory,omitempty" doc:"Absolute path of a project on the client." cbor:"2,keyasint,omitempty"`
-	NamedAfterDirectory bool     `json:"named_after_directory,omitempty" doc:"Nobody has chosen the project's name, so it cannot replace another app." cbor:"3,keyasint,omitempty"`
+	NamedAfterDirectory bool     `json:"named_after_directory,omitempty" doc:"The project's name comes from its directory, so it cannot replace another app." cbor:"3,keyasint,omitempty"`
 	Files               []string `json:"files,omitempty" doc:"Names of a project's Compose files." cbor:"4,keyasint,omitempty" since:"13"`
 
 	// Remotes is set by the leader.
