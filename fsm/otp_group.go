@@ -40,7 +40,15 @@ func (tx *txn) countGroupRestart(sv *supervisor, failed *Child) {
 	}
 	tx.editOp(sv).GroupRestarts++
 	rec := sv.record
-	if !rec.isLooping() || !rec.rolling() {
+	if !rec.isLooping() {
+		return
+	}
+	for _, c := range slices.Collect(sv.children.All()) {
+		if c.Started() {
+			tx.answerStartWaiters(sv, c, explained(groupLoops(sup.CodeInitFailed, rec.Name), "; they keep restarting"))
+		}
+	}
+	if !rec.rolling() {
 		return
 	}
 	p := groupLoops(sup.CodeInitFailed, rec.Name)

@@ -200,7 +200,9 @@ func (s *State) markContinuedServices(sv *supervisor, removed, added []*unit) {
 		svc := serviceOf(worker)
 		own := sv.children.Get(worker.Key.Child)
 		servesNow := own != nil && s.serves(own) || !isEmpty(filtered(s.otherCopies(svc, sv, worker), s.serves))
-		if declared, parallel, _ := s.declaredCopies(svc); servesNow && declared > parallel {
+		stays := func(c *Child) bool { return c.Key.Supervisor == sv.record.Name && sv.nextDeclares(c.Key.Child) }
+		leavesCopy := own != nil && !isEmpty(filtered(s.otherCopies(svc, sv, worker), stays))
+		if declared, parallel, _ := s.declaredCopies(svc); servesNow && declared > parallel || leavesCopy && declared > 0 {
 			u.partner = u
 		}
 	}

@@ -52,7 +52,10 @@ var numbers = regexp.MustCompile(`[0-9][0-9ms]*`)
 
 // TestStoriesThatOnceDidHarm plays the rarest findings of long searches.
 func TestStoriesThatOnceDidHarm(t *testing.T) {
-	for _, seed := range []uint64{404721, 406367, 408656, 419856, 429231, 440486, 442469, 444911, 501093, 543191, 548016} {
+	seeds := []uint64{
+		404721, 406367, 408656, 419856, 429231, 440486, 442469, 444911, 501093, 543191, 548016, 639005, 646871, 648224,
+	}
+	for _, seed := range seeds {
 		if h, _ := play(drawStory(seed), silent); h != nil {
 			t.Errorf("story %d breaks promise %s: %s", seed, h.promise, h.what)
 		}
