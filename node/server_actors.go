@@ -52,6 +52,9 @@ func (s *server) handleDelivered(ctx context.Context, d fsm.Delivered) (r delive
 	if lead == nil {
 		return r, s.node.router.NotLeader()
 	}
+	if d.Outcome == nil {
+		s.released.Add(d.Claim)
+	}
 	if _, err := lead.Driver.Ask(ctx, fsm.Command{Delivered: &d}); err != nil {
 		return r, err
 	}

@@ -157,6 +157,9 @@ func (s *server) Execute(ctx context.Context, req request.Envelope) (fsm.Outcome
 		}
 		return fsm.Outcome{}, s.confirmRefusal(ctx, lead, p)
 	}
+	if d := prepared.Deliver; d != nil && s.released.Has(d.Claim) {
+		return fsm.Outcome{}, &sup.Problem{Code: sup.CodeStale, Detail: "the node has given up this delivery"}
+	}
 	req.Command = prepared
 	key := req.Command.Request.Key
 	done, forget := s.node.waiters.Add(key)
