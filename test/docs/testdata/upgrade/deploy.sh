@@ -43,6 +43,7 @@ END
 supnode apply db.yaml
 sql() { supnode exec db/main -- "$postgres/psql" -h /tmp -U postgres -Atc "$1" < /dev/null; }
 sql 'create table orders as select 4711'
+supnode exec db/main -- sh -c 'umask 077; echo sesame > ~/.pgpass' < /dev/null
 eval "shop_$(declare -f curl)"
 curl() { on 4 curl "$@"; }
 echo passed

@@ -43,6 +43,7 @@ for step in 'systemctl restart supnode:supnode-app' \
   'systemctl stop supnode; /usr/share/supnode/setup-accounts --convert; systemctl start supnode:supnode-2'; do
   on 4 sh -ec "${step%:*}"
   await 'sql "select * from orders" | has 4711'
+  supnode exec db/main -- sh -c 'cat ~/.pgpass' < /dev/null | has sesame
   supnode exec db/main -- id -un < /dev/null | has "${step##*:}"
 done
 for port in 8001 8002 8003 8004; do await "curl -f 127.0.0.1:$port"; done
