@@ -107,7 +107,8 @@ func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Bo
 // retainedKeys returns the warnings about the keys whose supervisor a request has removed, and about the nodes that
 // retain the previous rules of its routes.
 func retainedKeys(done fsm.Outcome) []warning.Warning {
-	return append(warning.List(warning.DataLoss, done.Warnings...), warning.List(warning.Drift, warning.Unconfirmed(done.Unconfirmed)...)...)
+	unconfirmed := warning.List(warning.Drift, warning.Unconfirmed(done.Unconfirmed)...)
+	return append(warning.List(warning.DataLoss, done.Warnings...), unconfirmed...)
 }
 
 // dryRun previews the scale in q, or the apply of its prepared manifest.

@@ -149,7 +149,8 @@ func (c *ServicesCache) merge(s *State) (t Services) {
 		}
 	}
 	if len(joint) > 0 {
-		supervisors := slices.DeleteFunc(slices.Collect(s.supervisors.All()), func(sv *supervisor) bool { return !joint[TopLevel(sv.record.Name)] })
+		isAlone := func(sv *supervisor) bool { return !joint[TopLevel(sv.record.Name)] }
+		supervisors := slices.DeleteFunc(slices.Collect(s.supervisors.All()), isAlone)
 		trees := slices.DeleteFunc(slices.Collect(s.trees.All()), func(t *tree) bool { return !joint[t.Name] })
 		add(new(s.only(supervisors, trees).Services()))
 	}

@@ -48,7 +48,8 @@ func CheckBuildContext(dir string, ignoreFiles ...string) error {
 			return fs.SkipDir
 		}
 		if opensBackups && !ignored {
-			return fmt.Errorf("the image could contain %s, which opens the cluster's backups; add the line %#q to %s", name, name, ignoreFile)
+			return fmt.Errorf("the image could contain %s, which opens the cluster's backups; add the line %#q to %s",
+				name, name, ignoreFile)
 		}
 		for at := name; isKey && !ignored && at != "."; {
 			if at = filepath.Dir(at); !holdsCluster(filepath.Join(dir, at)) {

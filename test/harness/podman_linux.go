@@ -38,7 +38,8 @@ func startPodman(t testing.TB) *Podman {
 	p := &Podman{}
 	p.builder = NewShell(t, t.TempDir(), func() []string { return p.hostEnv(Builder) })
 	s := p.builder
-	config := s.Write("registry.yaml", fmt.Sprintf("{version: 0.1, storage: {inmemory: {}, delete: {enabled: true}}, http: {addr: %q}}", Registry))
+	config := s.Write("registry.yaml",
+		fmt.Sprintf("{version: 0.1, storage: {inmemory: {}, delete: {enabled: true}}, http: {addr: %q}}", Registry))
 	p.registry = exec.Command("docker-registry", "serve", config)
 	accessLog, err := os.Create(s.Path("registry.log"))
 	s.Must(err)

@@ -94,7 +94,8 @@ func (c *command) children() *cobra.Command {
 	call, cast := c.call(aChild), c.cast(aChild)
 	session.AcceptChildPath(call, cast)
 	acceptKey(show, terminate, restart, stop, call, cast)
-	call.Example = "  supnode children call pool w1 pool.process '{\"task\": 7}'\n  supnode children call pool w1 pool.stats --timeout 30s" +
+	call.Example = "  supnode children call pool w1 pool.process '{\"task\": 7}'" +
+		"\n  supnode children call pool w1 pool.stats --timeout 30s" +
 		"\n  supnode children call counters --key ann@example.com add 1    # creates a missing key"
 	cast.Example = "  supnode children cast pool w1 pool.reset"
 	all := []*cobra.Command{list, show, stop, restart, terminate, signal, call, cast}

@@ -120,7 +120,8 @@ func (c *command) describeJobs(ctx context.Context, hasLeader bool) string {
 	defer cancel()
 	var of supervisor.Name // the API can select one supervisor, but not a tree
 	if c.app != "" {
-		if counts, err := session.Fetch(ctx, c.Session, session.With((*api.Client).CountChildren, c.app)); err == nil && counts.Supervisors == 0 {
+		counts, err := session.Fetch(ctx, c.Session, session.With((*api.Client).CountChildren, c.app))
+		if err == nil && counts.Supervisors == 0 {
 			of = c.app
 		}
 	}

@@ -118,8 +118,8 @@ func (c *command) changeSecret(ctx context.Context, o rotation, verb string, op 
 	}
 	c.WarnIfUnencrypted(s)
 	c.warnOfUnconfirmed(s.Unconfirmed)
-	pending := describe.When(len(s.Users) > 0 && !s.RoutesOnly && (!o.restart || len(s.Supervisors) == 0), fmt.Sprintf("; it takes effect at the next start of %s",
-		summarizeUsers(s.Users)))
+	awaitsStart := len(s.Users) > 0 && !s.RoutesOnly && (!o.restart || len(s.Supervisors) == 0)
+	pending := describe.When(awaitsStart, "; it takes effect at the next start of "+summarizeUsers(s.Users))
 	if err := c.PrintAnswer(r.Pages[0], c.LinePrinter("secret %s %s (version %d)%s",
 		s.Name, verb, s.Version, pending)); err != nil || !o.restart {
 		return err

@@ -41,7 +41,8 @@ func (c *command) addComposeFlags(cmd *cobra.Command) {
 	cmd.Flags().StringArrayVar(&c.compose.EnvFiles, "env-file", nil, "read a Compose project's variables from this `file` instead of .env")
 	cmd.Flags().StringArrayVar(&c.compose.Profiles, "profile", nil, "also run the Compose services of this `profile`")
 	cmd.Flags().Var(&c.compose.Routes, "route", "serve a Compose service over HTTPS, as `SERVICE=HOST:PORT`; repeatable")
-	cmd.Flags().StringSliceVar(&c.compose.Accept, "accept", nil, "add a `word` that a refusal names to a Compose project's x-supnode.accept")
+	cmd.Flags().StringSliceVar(&c.compose.Accept, "accept", nil,
+		"add a `word` that a refusal names to a Compose project's x-supnode.accept")
 }
 
 func (c *command) convert() *cobra.Command {

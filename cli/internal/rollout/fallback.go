@@ -109,8 +109,10 @@ var (
 // deploys have succeeded meanwhile, it also moves f.revision to the last of them.
 func (f *Fallback) claim(ctx context.Context, sess *session.Session, result error) (etag string, _ error) {
 	d := f.deploy
-	ans, err := sess.Do(ctx, httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "supervisors", string(d.Supervisor), "manifest"},
-		Query: url.Values{"revision": {fmt.Sprint(f.revision)}}})
+	ans, err := sess.Do(ctx, httpclient.Request{
+		Method: http.MethodGet, Path: []string{"v1", "supervisors", string(d.Supervisor), "manifest"},
+		Query: url.Values{"revision": {fmt.Sprint(f.revision)}},
+	})
 	if err != nil {
 		return "", err
 	}

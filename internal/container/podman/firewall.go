@@ -49,7 +49,8 @@ func (e *Engine) WatchEgress(ctx context.Context, bridged func() map[netip.Addr]
 				}
 			}
 			// With another driver for its firewall, Podman does not use the zone trusted.
-			masqueraded := slices.DeleteFunc(slices.Collect(maps.Keys(all)), func(a netip.Addr) bool { return slices.Contains(lost, all[a]) })
+			isLost := func(a netip.Addr) bool { return slices.Contains(lost, all[a]) }
+			masqueraded := slices.DeleteFunc(slices.Collect(maps.Keys(all)), isLost)
 			problems = append(problems, trustBridges(ctx, masqueraded, bridgeNetworks())...)
 		}
 		e.egress.Store(problems)

@@ -43,8 +43,9 @@ func (r *candidate) checkBackupNames(context.Context) (p *sup.Problem) {
 // mayGainVolumes reports whether the request is the preview of a project that lacks the volumes of an image, because
 // the converter has yet to learn about them.
 func (r *candidate) mayGainVolumes() bool {
-	return r.mode == DryRun && r.Spec.Compose && (r.isEarlierProject || slices.ContainsFunc(r.Spec.Images(), func(source sup.ImageSource) bool {
+	isUnknown := func(source sup.ImageSource) bool {
 		_, known := r.Images.Inspect(source.Image)
 		return !known
-	}))
+	}
+	return r.mode == DryRun && r.Spec.Compose && (r.isEarlierProject || slices.ContainsFunc(r.Spec.Images(), isUnknown))
 }

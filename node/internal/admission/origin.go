@@ -72,7 +72,8 @@ func (was predecessor) mismatch(app sup.Name, requested sup.Origin) string {
 			return ""
 		}
 		return fmt.Sprintf("the app %s was applied from %s, but this file is in %s; to deploy it beside that app, give it another name, "+
-			"or if it is the same app and is to get its volumes, pass --confirm-origin", app, strings.Join(recorded.Remotes, " and "), requested.Remote)
+			"or if it is the same app and is to get its volumes, pass --confirm-origin",
+			app, strings.Join(recorded.Remotes, " and "), requested.Remote)
 	}
 	var other string
 	sharesFile := slices.ContainsFunc(requested.Files, func(name string) bool { return slices.Contains(recorded.Files, name) })
@@ -108,7 +109,8 @@ func (c *Checker) secondCheckout(s *fsm.State, app sup.Name, requested sup.Origi
 			continue
 		}
 		// Release 0.13 has recorded no files.
-		sameFiles := len(recorded.Files) == 0 || slices.Equal(slices.Sorted(slices.Values(recorded.Files)), slices.Sorted(slices.Values(requested.Files)))
+		sameFiles := len(recorded.Files) == 0 ||
+			slices.Equal(slices.Sorted(slices.Values(recorded.Files)), slices.Sorted(slices.Values(requested.Files)))
 		if recorded.NamedAfterDirectory && sameFiles && isSameProject(*recorded, requested) {
 			return fmt.Sprintf("the project %s is named after its directory, but the files in %s are deployed as %s; "+
 				"to update that project, pass -p %[3]s, or to start a second copy with empty volumes, pass -p %[1]s", app, requested, other)

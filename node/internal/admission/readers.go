@@ -96,7 +96,8 @@ func (r *candidate) whyReaderCannotFollow(d declaration, node sup.NodeName) (why
 		return "the children of its template can run on any node"
 	}
 	was, isDeployed := r.deployed()[d.key]
-	if !isDeployed || !slices.ContainsFunc(was.spec.ReadHostData(), func(read string) bool { return overlapsAny(read, d.spec.ReadHostData()) }) {
+	isStillRead := func(read string) bool { return overlapsAny(read, d.spec.ReadHostData()) }
+	if !isDeployed || !slices.ContainsFunc(was.spec.ReadHostData(), isStillRead) {
 		return ""
 	}
 	r.View(func(s *fsm.State) {

@@ -134,7 +134,9 @@ func (t *task) containerMain() int {
 
 // stopTimers stops the timers of a task that has ended. stopProbes stops that of its probes.
 func (t *task) stopTimers() {
-	for _, timer := range []*time.Timer{t.start.timer, t.start.reportTimer, t.start.listenTimer, t.stop.timer, t.notify.timer, t.webSockets.timer} {
+	for _, timer := range []*time.Timer{
+		t.start.timer, t.start.reportTimer, t.start.listenTimer, t.stop.timer, t.notify.timer, t.webSockets.timer,
+	} {
 		stopTimer(timer)
 	}
 }

@@ -85,7 +85,10 @@ func (h holdings) describe() (r auth.Reach) {
 }
 
 func compareClaims(a, b claim) int {
-	return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.port, b.port), cmp.Compare(a.field, b.field), cmp.Compare(a.registry, b.registry))
+	return cmp.Or(
+		cmp.Compare(a.name, b.name), cmp.Compare(a.port, b.port),
+		cmp.Compare(a.field, b.field), cmp.Compare(a.registry, b.registry),
+	)
 }
 
 // portRanges joins the neighbors in a sorted list of ports, as in 8080-8083.

@@ -59,7 +59,8 @@ var (
 		"instance_not_recorded", "repeated_send_applied"}
 	WorldMutants = []string{"guardian_no_deadline", "p0_off", "p1_off", "restore_without_bump", "refusals_lost", "probe_any_session",
 		"stops_at_once", "levels_at_once", "tags_of_others", "hung_leader_stays", "leader_clock_trusted",
-		"term_saved_after_vote", "transfer_without_disks", "sole_server_suspends", "grant_beside_before_commit", "no_relay", "no_early_search", "relay_loss_is_proof", "relay_grants",
+		"term_saved_after_vote", "transfer_without_disks", "sole_server_suspends", "grant_beside_before_commit",
+		"no_relay", "no_early_search", "relay_loss_is_proof", "relay_grants",
 		"restart_refusal_ignored", "instance_ignores_boot", "stale_offer_handled", "start_drops_keys", "tunnel_is_proof",
 		"undecodable_is_crash", "verification_ignores_actors", "verification_ignores_daemons", "record_after_actions"}
 	ServerMutants = []string{"emptied_disk_votes", "begins_again", "file_counts", "vote_at_once", "new_disk_is_the_former", "removed_though_needed",

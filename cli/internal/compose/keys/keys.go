@@ -61,7 +61,8 @@ var Rules = func() map[string]Rule {
 	add(Refused, s,
 		"cpu_count cpu_percent cpu_quota cpu_period cpu_rt_period cpu_rt_runtime cpuset blkio_config oom_kill_disable storage_opt",
 		"the only limits are cpus, mem_limit and pids_limit")
-	add(Refused, s, "dns_opt dns_search domainname extra_hosts", "containers know the names of their siblings, and those of their name servers")
+	add(Refused, s, "dns_opt dns_search domainname extra_hosts",
+		"containers know the names of their siblings, and those of their name servers")
 	add(Refused, s, "external_links", "projects are isolated from each other; publish a port instead")
 	add(Refused, s, "mac_address", NoAddress)
 	add(Refused, s, "volumes_from", "mount the same named volumes in both services instead")
@@ -75,7 +76,8 @@ var Rules = func() map[string]Rule {
 	add(Refused, s+"networks.*.", "ipv4_address ipv6_address link_local_ips mac_address interface_name driver_opts", NoAddress)
 	add(Cosmetic, s+"networks.*.", "use_service_name_alias", "a service is always reached by its name")
 	add(Converted, "networks.*.", "name driver external external.name internal", "")
-	add(Cosmetic, "networks.*.", "driver_opts ipam enable_ipv4 enable_ipv6 attachable labels", "a network only decides which services reach each other")
+	add(Cosmetic, "networks.*.", "driver_opts ipam enable_ipv4 enable_ipv6 attachable labels",
+		"a network only decides which services reach each other")
 
 	add(Converted, s+"volumes.", "type source target read_only bind bind.create_host_path volume tmpfs tmpfs.size tmpfs.mode", "")
 	add(Cosmetic, s+"volumes.", "consistency bind.selinux volume.labels", "it has no effect on the nodes")

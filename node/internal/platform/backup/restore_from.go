@@ -53,7 +53,8 @@ func (p *planner) addCopy(s *fsm.State) error {
 		if isUsed && other != target && target.Supervisor != source.Supervisor {
 			p.Volumes = append(p.Volumes, sup.RestoredVolume{Backup: a.Backup, Node: node, To: other.String()})
 		} else {
-			p.warn("%s was saved together with %s; if the data needs it, restore it too, with --from %[1]s --at %[3]s", a.Name, source, a.ID)
+			p.warn("%s was saved together with %s; if the data needs it, restore it too, with --from %[1]s --at %[3]s",
+				a.Name, source, a.ID)
 		}
 	}
 	for _, u := range users {

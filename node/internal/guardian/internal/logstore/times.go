@@ -41,7 +41,10 @@ func (s span) encode() []byte {
 
 func decodeSpan(b []byte) span {
 	first, rest := binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])
-	return span{from: int64(first & (1<<streamShift - 1)), length: uint16(rest), at: int64(rest >> 16), stream: Stream(first >> streamShift)}
+	return span{
+		from: int64(first & (1<<streamShift - 1)), length: uint16(rest),
+		at: int64(rest >> 16), stream: Stream(first >> streamShift),
+	}
 }
 
 // headerOf identifies a log file. It omits the device number, which can change at reboot.
