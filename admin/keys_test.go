@@ -27,7 +27,8 @@ func TestMessageToAKeyCreatesIt(t *testing.T) {
 	f.untilReady()
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors",
 		`{"name": "pages", "strategy": "simple_one_for_one", "child_template": {"behavior": "visits"}}`)
-	const call, cast, visit = "/v1/supervisors/pages/call?key=", "/v1/supervisors/pages/cast?key=", `{"type": "visit", "value": 1, "timeout": "1m"}`
+	const call, cast = "/v1/supervisors/pages/call?key=", "/v1/supervisors/pages/cast?key="
+	const visit = `{"type": "visit", "value": 1, "timeout": "1m"}`
 	for i, key := range []string{"home", "child_1", "../a b&c=ü", strings.Repeat("/", 93)} {
 		want := key + " 1"
 		if i%2 == 0 {
@@ -35,7 +36,8 @@ func TestMessageToAKeyCreatesIt(t *testing.T) {
 			want = key + " 11"
 		}
 		for range 2 {
-			if got := f.must(http.StatusOK, http.MethodPost, call+url.QueryEscape(key), visit, fmt.Sprint(keyHeader, ": ", i))["reply"]; got != want {
+			answer := f.must(http.StatusOK, http.MethodPost, call+url.QueryEscape(key), visit, fmt.Sprint(keyHeader, ": ", i))
+			if got := answer["reply"]; got != want {
 				t.Errorf("the reply is %q, want %q", got, want)
 			}
 		}

@@ -226,7 +226,8 @@ func (c *tokenCluster) checkConfined(at sup.NodeName, token, request string) {
 	status, existing := c.send(at, token, about(marker))
 	_, missing := c.send(at, token, about("ghost"))
 	if status != http.StatusForbidden || strings.ReplaceAll(existing, marker, "ghost") != missing {
-		c.Errorf("%s at %s as %s: got %d %s, want the refusal that a missing app gets: %s", about(marker), at, token, status, existing, missing)
+		c.Errorf("%s at %s as %s: got %d %s, want the refusal that a missing app gets: %s",
+			about(marker), at, token, status, existing, missing)
 	}
 }
 
@@ -319,7 +320,9 @@ func TestLeaderChecksForwardedRequestsOfLimitedTokens(t *testing.T) {
 		isRefused("a retry", err)
 		for _, cmd := range []fsm.Command{
 			{ApplyManifest: &fsm.ApplyManifest{Spec: other}}, {Drain: &fsm.Drain{Node: "n1"}},
-			{ApplyManifest: &fsm.ApplyManifest{Spec: sup.Spec{Name: "shop"}, Scale: &fsm.Scale{Set: sup.Key{Supervisor: "zebra", Child: "set"}}}},
+			{ApplyManifest: &fsm.ApplyManifest{
+				Spec: sup.Spec{Name: "shop"}, Scale: &fsm.Scale{Set: sup.Key{Supervisor: "zebra", Child: "set"}},
+			}},
 			{ChangeTokens: &fsm.ChangeTokens{Revoke: "root"}}, {BindVolume: &fsm.BindVolume{Volume: fsm.Volume{Key: stop.StopChild.Key}}},
 		} {
 			_, err := n.Do(ctx, cmd, "")

@@ -22,7 +22,8 @@ var childTopics = []struct{ title, guide, fields string }{
 	{"Program and environment", "[Commands](../guides/exec.md)", "command args dir env env_file user group umask stdin_open log attach terminal replaces one_off"},
 	{"Go behaviors and sub-supervisors", "[Go API](../guides/go-api.md) and [Supervision trees](../guides/placement.md#restart-related-children-together)", "behavior supervisor"},
 	{"Bundles, files and secrets", "[Bundles](../guides/exec.md#deliver-a-program), [Files](../guides/exec.md#deliver-configuration-files) and [Secrets](../guides/secrets.md)", "bundle writable secrets env_secret arg_secrets files mounts_only"},
-	{"Containers", "[Containers](../guides/containers.md)", "image pull_secret container_port volumes shared_paths scratch network networks dns init hostname shm_size tmpfs tty read_only no_new_privileges"},
+	{"Containers", "[Containers](../guides/containers.md)", "image pull_secret container_port volumes " +
+		"shared_paths scratch network networks dns init hostname shm_size tmpfs tty read_only no_new_privileges"},
 	{"Ports and routes", "[Published ports](../guides/names.md#publish-a-port) and [HTTPS](../guides/https.md)", "port publish labels route aliases"},
 	{"Health checks", "[Health checks](../guides/health.md)", "init_timeout ready liveness watchdog"},
 	{"Restarts and stops", "[Supervision rules](../internals/supervision.md)", "restart normal_exit backoff max_retries significant shutdown_timeout stop_signal stop_signal_to"},

@@ -68,7 +68,8 @@ func TestEveryFieldOfAnErrorHasAType(t *testing.T) {
 // exception: they appear only where a manifest uses them, and the clients since release 0.10 ignore them.
 func TestObjectsThatReleasedClientsReadStrictlyAreFrozen(t *testing.T) {
 	for typ, want := range map[reflect.Type]string{
-		reflect.TypeFor[sup.Route]():         "Hosts Path Port TLS Nodes ResponseTimeout RedirectFrom Sticky Password Allow Compress Headers",
+		reflect.TypeFor[sup.Route](): "Hosts Path Port TLS Nodes ResponseTimeout RedirectFrom Sticky " +
+			"Password Allow Compress Headers",
 		reflect.TypeFor[sup.PublishedPort](): "Listen Port Nodes ProxyProtocol",
 		reflect.TypeFor[sup.Selector]():      "Kind Node Fallback Custom",
 		reflect.TypeFor[sup.BackupPolicy]():  "Method Every Keep MaxPause Command Child Path",

@@ -37,7 +37,10 @@ func TestExportedTemplateIsNoChange(t *testing.T) {
 	t.Parallel()
 	const template = `"strategy": "simple_one_for_one", "child_template": {"command": "/bin/sh"%s}`
 	for _, timeout := range []string{"", `, "shutdown_timeout": "5s"`, `, "shutdown_timeout": "30s"`} {
-		for _, form := range []string{`{"name": "pool", ` + template + `}`, `{"name": "pool", "children": [{"id": "a", "supervisor": {` + template + `}}]}`} {
+		for _, form := range []string{
+			`{"name": "pool", ` + template + `}`,
+			`{"name": "pool", "children": [{"id": "a", "supervisor": {` + template + `}}]}`,
+		} {
 			f, manifest := newTestAPI(t), fmt.Sprintf(form, timeout)
 			f.must(http.StatusOK, http.MethodPut, "/v1/supervisors/pool", manifest)
 			if got := f.plan(f.ask(http.MethodGet, "/v1/supervisors/pool/manifest", "").Body.String()); got != "[]" {

@@ -139,11 +139,12 @@ var supervisorSamples = map[string]struct{ value, shown, beside string }{
 	"child_template":    {`{"behavior":"exec","args":[{"command":"/bin/sleep"}],"restart":"transient","shutdown_timeout":"7s","init_timeout":"9s"}`, "/bin/sleep", `, "strategy": "simple_one_for_one"`},
 	"max_children":      {`77`, "77", `, "strategy": "simple_one_for_one", "child_template": {"behavior": "exec"}`},
 	"spread":            {`"zone"`, "zone", ""},
-	"backups":           {`{"data":{"method":"live"}}`, "data: live", `, "children": [{"id": "db", "command": "/bin/sleep", "volumes": ["data"], "count": 0}]`},
-	"compose":           {`true`, "Compose project", ""},
-	"origin":            {`{"directory":"/srv/shop"}`, "/srv/shop", ""},
-	"image_overrides":   {`[{"written":"r.test/web:1","image":"r.test/web:2"}]`, "r.test/web:2 for r.test/web:1", ""},
-	"stop_order":        {`"together"`, "together", ""},
+	"backups": {`{"data":{"method":"live"}}`, "data: live",
+		`, "children": [{"id": "db", "command": "/bin/sleep", "volumes": ["data"], "count": 0}]`},
+	"compose":         {`true`, "Compose project", ""},
+	"origin":          {`{"directory":"/srv/shop"}`, "/srv/shop", ""},
+	"image_overrides": {`[{"written":"r.test/web:1","image":"r.test/web:2"}]`, "r.test/web:2 for r.test/web:1", ""},
+	"stop_order":      {`"together"`, "together", ""},
 }
 
 // Every supervisor field must appear in responses, table output and the reference.

@@ -57,7 +57,8 @@ func TestRollbackFlagSparesTheDeployOfAColleague(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
 	s.prints(0, "apply --watch 0 "+s.release("one"))
-	hangs := s.write("hangs.yaml", "{name: shop, children: [{id: worker, command: /bin/sleep, args: [999], ready: {notify: true}, init_timeout: 1h}]}")
+	hangs := s.write("hangs.yaml",
+		"{name: shop, children: [{id: worker, command: /bin/sleep, args: [999], ready: {notify: true}, init_timeout: 1h}]}")
 	first := s.background(t.Context(), "apply --rollback "+hangs)
 	s.eventuallyPrints("sup show shop", "apply running")
 	colleague := s.background(t.Context(), "apply --watch 0 "+s.release("two"))

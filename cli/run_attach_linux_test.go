@@ -101,7 +101,8 @@ func TestJobStreams(t *testing.T) {
 		"--restart transient": "cat; echo oops >&2; echo data",
 		"--stdin-open":        "timeout 0.2 cat || echo data; echo oops >&2",
 	} {
-		if out, errs := r.expect(0, nil, "run job --wait "+flag, "/bin/sh", "-c", script); out != "data\n" || !strings.Contains(errs, "oops\n") {
+		out, errs := r.expect(0, nil, "run job --wait "+flag, "/bin/sh", "-c", script)
+		if out != "data\n" || !strings.Contains(errs, "oops\n") {
 			t.Errorf("with %s: got %q and %q, want data on stdout and oops on stderr", flag, out, errs)
 		}
 	}

@@ -26,7 +26,8 @@ func TestValidateNeedsNoCluster(t *testing.T) {
 		{"missing bundle", "name: a\nchildren: [{id: w, bundle: ./build, command: ./w}]\n", nil, 2, []string{"build"}},
 		{"no port for a probe", "name: a\nchildren: [{id: w, command: /w, ready: {http: 'http://localhost:${PORT}/'}}]\n", nil, 2, []string{"child's port field"}},
 		{"no port for args", "name: a\nchildren: [{id: w, command: /w, args: ['-p${PORT}']}]\n", nil, 0, []string{"warning: ", "has no port field"}},
-		{"strict", "name: a\nrestart_intensity: {exceeded: stop}\nchildren: [{id: s, supervisor: {children: [{id: w, command: /w, count: 2}]}}]\n",
+		{"strict", "name: a\nrestart_intensity: {exceeded: stop}\n" +
+			"children: [{id: s, supervisor: {children: [{id: w, command: /w, count: 2}]}}]\n",
 			[]string{"--strict"}, 1, []string{"default restart_intensity"}},
 		{"PORT from env", intensity + "name: a\nchildren: [{id: w, command: sh, args: [-c, 'w ${PORT}'], env: {PORT: 80}}]\n", []string{"--strict"}, 0, nil},
 		{"compose", "services: {a: {image: x, restart: always}}\n", []string{"--strict", "-p", "shop"}, 0, []string{"supervisor shop is valid"}},

@@ -82,7 +82,8 @@ func fillReplies(t tb) *State {
 	for i := range MaxReplies/MaxReply + 1 {
 		request := strconv.Itoa(i)
 		claims = append(claims, Command{Request: &Request{Key: request}, Deliver: &Deliver{Key: key("app", "a"), Node: "n1", Claim: 1}})
-		results = append(results, Command{Delivered: &Delivered{Request: request, Claim: 1, Outcome: &Outcome{Reply: make([]byte, MaxReply)}}})
+		outcome := &Outcome{Reply: make([]byte, MaxReply)}
+		results = append(results, Command{Delivered: &Delivered{Request: request, Claim: 1, Outcome: outcome}})
 	}
 	w.s.Apply(w.s.index+1, Entry{Commands: append(claims, results...)})
 	return w.s

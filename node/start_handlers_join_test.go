@@ -66,7 +66,8 @@ func TestOlderServerIsNotAdded(t *testing.T) {
 	if err := old.Call(ctx, addrs[0], "n1", bootstrap.Method, waits, nil); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := n.AddServer(WithLeaderTimeout(ctx, 5*time.Second), "old"); !errors.As(err, &p) || p.Code != sup.CodeOlderNodes || !strings.Contains(p.Detail, "supports cluster version 12, but this cluster is at") {
+	if _, err := n.AddServer(WithLeaderTimeout(ctx, 5*time.Second), "old"); !errors.As(err, &p) ||
+		p.Code != sup.CodeOlderNodes || !strings.Contains(p.Detail, "supports cluster version 12, but this cluster is at") {
 		t.Errorf("it is added: %v", err)
 	}
 }

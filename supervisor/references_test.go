@@ -71,7 +71,9 @@ func TestEscapesAreRemovedOnlyWhereNoNodeDoes(t *testing.T) {
 
 // Whatever a cluster has stored, its export is accepted and means the same.
 func FuzzEscapedManifestMeansTheSame(f *testing.F) {
-	for _, text := range []string{"${PW}", "$${PW} ${A} $${A} $$${", "${A:-${B}}", "${SECRET:A}${PORT}", "$${}", "$A", "$$A", "${A}", "$$"} {
+	for _, text := range []string{
+		"${PW}", "$${PW} ${A} $${A} $$${", "${A:-${B}}", "${SECRET:A}${PORT}", "$${}", "$A", "$$A", "${A}", "$$",
+	} {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {

@@ -59,7 +59,9 @@ func TestOnlyEmptyIdleKeysAreDeleted(t *testing.T) {
 		ctx, n := timeoutContext(t), c.Node("n1")
 		keys, err := tallies.Ensure(ctx, n)
 		check(t, err)
-		fixed, err := supervisor.Ensure(ctx, n, supervisor.Options{Name: "app", Children: []supervisor.ChildSpec{{ID: "a", Behavior: "tallies"}}})
+		fixed, err := supervisor.Ensure(ctx, n, supervisor.Options{
+			Name: "app", Children: []supervisor.ChildSpec{{ID: "a", Behavior: "tallies"}},
+		})
 		check(t, err)
 		for key, changes := range map[string][]int{"read": {0}, "cleared": {1, -1}, "kept": {1}} {
 			for _, by := range changes {

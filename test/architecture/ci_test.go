@@ -13,8 +13,9 @@ var searchedStages = map[string]struct {
 	markers []string       // the names in package machine that depend on the stage's tag
 	whole   *regexp.Regexp // the packages that get the tag without a search
 }{
-	"extended": {[]string{"SkipUnlessRelease", "Release"}, regexp.MustCompile(`^((fsm|node/internal/sim)(/.*)?|test/(model|promises|upgrade|deploys))$`)},
-	"timing":   {[]string{"SkipUnlessTiming", "Timing", "Bound"}, regexp.MustCompile(`^test/(jepsen-lite|network)$`)},
+	"extended": {[]string{"SkipUnlessRelease", "Release"},
+		regexp.MustCompile(`^((fsm|node/internal/sim)(/.*)?|test/(model|promises|upgrade|deploys))$`)},
+	"timing": {[]string{"SkipUnlessTiming", "Timing", "Bound"}, regexp.MustCompile(`^test/(jepsen-lite|network)$`)},
 }
 
 // .ci/run gives the tags "release" and "timing" only to the tests that ask package machine about them.

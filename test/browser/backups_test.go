@@ -42,7 +42,8 @@ func TestVolumeIsBackedUpAndRestored(t *testing.T) {
 	b.visit("")
 	b.visit("backups") // with a status from after the restore
 	b.sees("table", "shop/data")
-	if row := eval[string](b, `[...document.querySelectorAll("tr")].find((r) => r.innerText.includes("shop/data")).innerText`); strings.Contains(row, "None yet") {
+	const rowText = `[...document.querySelectorAll("tr")].find((r) => r.innerText.includes("shop/data")).innerText`
+	if row := eval[string](b, rowText); strings.Contains(row, "None yet") {
 		t.Errorf("after a restore, the volume's row is %q", row)
 	}
 

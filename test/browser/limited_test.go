@@ -14,8 +14,10 @@ func TestLimitedTokenSeesOnlyItsAppsAndActions(t *testing.T) {
 	c := startNodes(t, 1)
 	const admin = "the-secret-of-the-admin"
 	// The token can only read an app whose commands have no account of their own. Those that have one need root to start.
-	c.ask("PUT", "/v1/supervisors/locked", `{"name": "locked", "children": [{"id": "web", "count": 2, "command": "/bin/sh", "args": ["-c", `+quote(works)+`]}]}`)
-	c.ask("PUT", "/v1/supervisors/app", `{"name": "app", "children": [{"id": "web", "count": 0, "user": "auto", "command": "/bin/sleep", "args": ["1000"]}]}`)
+	c.ask("PUT", "/v1/supervisors/locked", `{"name": "locked",
+		"children": [{"id": "web", "count": 2, "command": "/bin/sh", "args": ["-c", `+quote(works)+`]}]}`)
+	c.ask("PUT", "/v1/supervisors/app", `{"name": "app",
+		"children": [{"id": "web", "count": 0, "user": "auto", "command": "/bin/sleep", "args": ["1000"]}]}`)
 	// More than a page of events follows those of the token's app.
 	c.ask("PUT", "/v1/supervisors/foreign", `{"name": "foreign", "children": [{"id": "w", "count": 2200, "behavior": "idle"}]}`)
 	c.Write("tokens.yaml", fmt.Sprintf("[{name: root, role: admin, sha256: %x}]", sha256.Sum256([]byte(admin))))
@@ -35,11 +37,14 @@ func TestLimitedTokenSeesOnlyItsAppsAndActions(t *testing.T) {
 	b.lacks("nav", "Servers")
 	b.lacks("nav", "Bundles")
 	routes := eval[[]string](b, `[...document.querySelectorAll("nav a")].map((a) => a.hash.slice(2)).filter(Boolean)`)
-	for _, route := range append(routes, "node/n1", "child/locked/web.1", "logs/locked", "history/app", "apply/app", "servers", "", "supervisor/app") {
+	for _, route := range append(routes,
+		"node/n1", "child/locked/web.1", "logs/locked", "history/app", "apply/app", "servers", "", "supervisor/app") {
 		b.visit(route)
-		b.polls(1, "a page without other apps or refusals", `!/foreign|2,20\d|Drain|Rebalance/.test(document.body.innerText) && !document.querySelector("[role=alert]")`)
+		b.polls(1, "a page without other apps or refusals",
+			`!/foreign|2,20\d|Drain|Rebalance/.test(document.body.innerText) && !document.querySelector("[role=alert]")`)
 	}
-	if refused := eval[[]string](b, `performance.getEntriesByType("resource").filter((r) => r.responseStatus === 403).map((r) => r.name)`); len(refused) > 0 {
+	const refusals = `performance.getEntriesByType("resource").filter((r) => r.responseStatus === 403).map((r) => r.name)`
+	if refused := eval[[]string](b, refusals); len(refused) > 0 {
 		t.Errorf("these requests were refused: %q", refused)
 	}
 	b.confirm("Stop", "app stopped")

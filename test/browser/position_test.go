@@ -19,7 +19,8 @@ func (b *tab) pointAt(element string) {
 }
 
 // inTheMiddle is the text of the row in the middle of the window.
-const inTheMiddle = `document.elementFromPoint(innerWidth / 2, innerHeight / 2).closest(".event, .row")?.innerText.split("\n").slice(0, 2).join()`
+const inTheMiddle = `document.elementFromPoint(innerWidth / 2, innerHeight / 2)
+	.closest(".event, .row")?.innerText.split("\n").slice(0, 2).join()`
 
 // scrollToRow scrolls down, and returns an expression that holds while the same row is in the middle of the window.
 func (b *tab) scrollToRow() string {
@@ -32,7 +33,8 @@ func TestListsKeepTheirPosition(t *testing.T) {
 	t.Parallel()
 	c := startNodes(t, 1)
 	app := func(name string, count int) {
-		c.ask("PUT", "/v1/supervisors/"+name, fmt.Sprintf(`{"name": %q, "children": [{"id": "w", "count": %d, "behavior": "idle"}]}`, name, count))
+		c.ask("PUT", "/v1/supervisors/"+name,
+			fmt.Sprintf(`{"name": %q, "children": [{"id": "w", "count": %d, "behavior": "idle"}]}`, name, count))
 	}
 	app("first", 1)
 	app("second", 200)
@@ -74,7 +76,8 @@ func TestButtonsStayUnderThePointer(t *testing.T) {
 	t.Parallel()
 	c := startNodes(t, 1)
 	c.ask("POST", "/v1/supervisors", `{"name": "app", "restart_intensity": {"max_restarts": 1, "within": "1h", "exceeded": "wait"},
-		"children": [{"id": "web", "count": 1, "command": "/bin/sh", "args": ["-c", "while [ ! -e `+c.Path("crash")+` ]; do sleep 0.1; done; exit 1"]}]}`)
+		"children": [{"id": "web", "count": 1, "command": "/bin/sh",
+			"args": ["-c", "while [ ! -e `+c.Path("crash")+` ]; do sleep 0.1; done; exit 1"]}]}`)
 	const places = `[...document.querySelectorAll(".title button")].map((e) => e.innerText + e.getBoundingClientRect().x).join()`
 	const scale = `[...document.querySelectorAll("button")].find((e) => e.innerText === "Scale")`
 	child, app := open(t, c.page("n1")+"#/child/app/web.1"), open(t, c.page("n1")+"#/supervisor/app")
@@ -103,15 +106,18 @@ func TestPhoneShowsEveryTabAndCause(t *testing.T) {
 	b := open(t, c.page("n1")+"#/events")
 	b.size(360, 700)
 	b.sees(".rows", cause)
-	b.until("every tab on the screen", `[...document.querySelectorAll("nav a")].every((a) => a.getBoundingClientRect().right <= innerWidth)`)
+	b.until("every tab on the screen",
+		`[...document.querySelectorAll("nav a")].every((a) => a.getBoundingClientRect().right <= innerWidth)`)
 	b.until("whole events that end within the list", `(() => {
-		const rows = [...document.querySelectorAll(".rows .event")], fits = (e) => e.scrollHeight <= e.clientHeight + 1 && e.scrollWidth <= e.clientWidth + 1;
+		const rows = [...document.querySelectorAll(".rows .event")],
+			fits = (e) => e.scrollHeight <= e.clientHeight + 1 && e.scrollWidth <= e.clientWidth + 1;
 		return rows.every((row) => fits(row) && fits(row.querySelector(".text"))) && rows.some((row) => row.offsetHeight > 80);
 	})()`)
 	b.until("the oldest event above the end of the list", `(() => {
 		scrollTo(0, 1e6), dispatchEvent(new Event("scroll"));
 		const list = document.querySelector(".rows"), last = list.querySelector(".event:last-child");
-		return last.ariaPosInSet === last.ariaSetSize && Math.abs(last.getBoundingClientRect().bottom - list.getBoundingClientRect().bottom) < 2;
+		return last.ariaPosInSet === last.ariaSetSize
+			&& Math.abs(last.getBoundingClientRect().bottom - list.getBoundingClientRect().bottom) < 2;
 	})()`)
 }
 
@@ -132,6 +138,7 @@ func openAs(t *testing.T, url, token string) *tab {
 	t.Helper()
 	b := open(t, url)
 	b.sees("h1", "Log in")
-	eval[bool](b, `((e) => (e.value = `+quote(token)+`, e.dispatchEvent(new Event("input")), e.form.requestSubmit(), true))(document.getElementById("token"))`)
+	eval[bool](b, `((e) => (e.value = `+quote(token)+`, e.dispatchEvent(new Event("input")),
+		e.form.requestSubmit(), true))(document.getElementById("token"))`)
 	return b
 }

@@ -113,7 +113,8 @@ func TestVisitorUsesAProtectedSite(t *testing.T) {
 		{"the cookies of scripts", `document.cookie`, "cart=1"},
 		{"a range", `fetch("/text", {headers: {Range: "bytes=5003-5007"}}).then(async (r) => r.status + await r.text())`, "20634567"},
 		{"a compressed text", `fetch("/text", {cache: "reload"}).then(async (r) => [(await r.text()).length,
-			...["Content-Encoding", "Cache-Control", "X-Robots-Tag", "X-XSS-Protection", "Last-Modified"].map((h) => r.headers.get(h))].join())`,
+			...["Content-Encoding", "Cache-Control", "X-Robots-Tag", "X-XSS-Protection", "Last-Modified"]
+				.map((h) => r.headers.get(h))].join())`,
 			"100000,gzip,private,noindex,0,"},
 		{"an upload", `fetch("/upload", {method: "POST", body: new Uint8Array(8 << 20)}).then((r) => r.text())`,
 			fmt.Sprintf("%x", sha256.Sum256(make([]byte, 8<<20)))},
@@ -137,7 +138,8 @@ func TestVisitorUsesAProtectedSite(t *testing.T) {
 	eval[string](b, openStreams)
 	c.Run("echo anna:changed | supnode secrets put site-users")
 	b.until("a rotation has ended both streams", `ended.length === 2`)
-	if got := eval[int](b, `fetch("/credentials", {headers: {Authorization: "Bearer t"}, credentials: "omit"}).then((r) => r.status)`); got != 401 {
+	const withoutCookie = `fetch("/credentials", {headers: {Authorization: "Bearer t"}, credentials: "omit"}).then((r) => r.status)`
+	if got := eval[int](b, withoutCookie); got != 401 {
 		t.Errorf("a token without a session got status %d, want 401", got)
 	}
 

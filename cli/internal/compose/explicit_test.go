@@ -30,7 +30,8 @@ func TestManifestWritesOutWhatComposeMeans(t *testing.T) {
 	if strings.Contains(string(r.Manifest), "volumes") {
 		t.Errorf("got %s, want no volume for the scratch space", r.Manifest)
 	}
-	r = must(convertText(t, "services: {a: {image: x, command: [$$A]}}", Known{Version12: true, Origin: &sup.Origin{Directory: "/d", Remote: "r"}}))
+	r = must(convertText(t, "services: {a: {image: x, command: [$$A]}}",
+		Known{Version12: true, Origin: &sup.Origin{Directory: "/d", Remote: "r"}}))
 	if got := string(r.Manifest); !strings.Contains(got, `"origin":{"directory":"/d"}`) || !strings.Contains(got, `["$A"]`) {
 		t.Errorf("for cluster version 12: got %s, want no escape and no new field", got)
 	}

@@ -42,31 +42,42 @@ const proxied = "networks: [default, proxy], expose: [80], "
 
 func TestLabelsBecomeARoute(t *testing.T) {
 	const plain = `{"hosts":["a.test"],"port":80`
-	for fields, want := range map[string]string{
-		labels(host + router + "entrypoints: 'web,websecure', " + router + "tls.certresolver: le"):                              plain + "}",
-		labels(host + "traefik.http.services.a.loadBalancer.server.port: 81"):                                                   `"port":81}`,
-		labels(host + "traefik.http.services.a.loadbalancer.sticky.cookie.name: s"):                                             `"sticky":true`,
-		labels(router + "rule: '(Host(`a.test`) || Host(`B.test`)) && PathPrefix(`/api/`)'"):                                    `["a.test","b.test"],"path":"/api"`,
-		labels(router + "rule: 'Host(\"a.test\", \"b.test\")'"):                                                                 `["a.test","b.test"],"port"`,
-		labels(host + second + "rule: 'Host(`a.test`) && PathPrefix(`/ws`)'"):                                                   plain + "}",
-		labels(host + uses + "c, " + middleware + "c.chain.middlewares: gzip@docker"):                                           `"compress":true`,
-		labels(host + uses + "m, " + middleware + "m.ipAllowList.sourceRange: '10.0.0.0/8, ::1'"):                               `"allow":["10.0.0.0/8","::1"]`,
-		labels(host + uses + "m, " + middleware + "m.basicauth.users: 'me:" + hash + "'"):                                       `"password":"p.a.users"`,
-		labels(host + uses + "m, " + middleware + "m.headers.customResponseHeaders.x-robots-tag: no"):                           `"headers":{"X-Robots-Tag":"no"}`,
-		labels(host + uses + "m, " + middleware + "m.headers.stsSeconds: 9, " + middleware + "m.headers.stsPreload: true"):      "max-age=9; preload",
-		labels(host + second + "rule: 'Host(`a.test`)', " + second + "entrypoints: web, " + second + "middlewares: https@file"): plain + "}",
+	for _, c := range []struct{ fields, want string }{
+		{labels(host + router + "entrypoints: 'web,websecure', " + router + "tls.certresolver: le"), plain + "}"},
+		{labels(host + "traefik.http.services.a.loadBalancer.server.port: 81"), `"port":81}`},
+		{labels(host + "traefik.http.services.a.loadbalancer.sticky.cookie.name: s"), `"sticky":true`},
+		{labels(router + "rule: '(Host(`a.test`) || Host(`B.test`)) && PathPrefix(`/api/`)'"),
+			`["a.test","b.test"],"path":"/api"`},
+		{labels(router + "rule: 'Host(\"a.test\", \"b.test\")'"), `["a.test","b.test"],"port"`},
+		{labels(host + second + "rule: 'Host(`a.test`) && PathPrefix(`/ws`)'"), plain + "}"},
+		{labels(host + uses + "c, " + middleware + "c.chain.middlewares: gzip@docker"), `"compress":true`},
+		{labels(host + uses + "m, " + middleware + "m.ipAllowList.sourceRange: '10.0.0.0/8, ::1'"),
+			`"allow":["10.0.0.0/8","::1"]`},
+		{labels(host + uses + "m, " + middleware + "m.basicauth.users: 'me:" + hash + "'"), `"password":"p.a.users"`},
+		{labels(host + uses + "m, " + middleware + "m.headers.customResponseHeaders.x-robots-tag: no"),
+			`"headers":{"X-Robots-Tag":"no"}`},
+		{labels(host + uses + "m, " + middleware + "m.headers.stsSeconds: 9, " + middleware + "m.headers.stsPreload: true"),
+			"max-age=9; preload"},
+		{labels(host + second + "rule: 'Host(`a.test`)', " + second + "entrypoints: web, " + second + "middlewares: https@file"),
+			plain + "}"},
 
-		labels("caddy: 'a.test, https://b.test', caddy.reverse_proxy: '{{upstreams 82}}', caddy.encode: gzip"): `"b.test"],"port":82,"compress"`,
-		labels("caddy_1: a.test, caddy_1.basic_auth.Me: '" + hash + "', caddy_1.header.-Server: ''"):           `"p.a.users","headers":{"Server":""}`,
-		"environment: {VIRTUAL_HOST: 'a.test,b.test', VIRTUAL_PORT: 81, VIRTUAL_ENV: /venv}":                   `["a.test","b.test"],"port":81}`,
+		{labels("caddy: 'a.test, https://b.test', caddy.reverse_proxy: '{{upstreams 82}}', caddy.encode: gzip"),
+			`"b.test"],"port":82,"compress"`},
+		{labels("caddy_1: a.test, caddy_1.basic_auth.Me: '" + hash + "', caddy_1.header.-Server: ''"),
+			`"p.a.users","headers":{"Server":""}`},
+		{"environment: {VIRTUAL_HOST: 'a.test,b.test', VIRTUAL_PORT: 81, VIRTUAL_ENV: /venv}",
+			`["a.test","b.test"],"port":81}`},
 
-		labels(host + uses + "m, " + middleware + "m.stripprefix.prefixes: /a"):    "cannot do what " + middleware + "m.stripprefix.prefixes",
-		labels(host + "traefik.http.services.a.loadbalancer.server.scheme: https"): "cannot do what traefik.http.services.a",
-		labels(router + "rule: 'HostRegexp(`.+`)'"):                                "choose one with --route a=HOST:PORT",
-		labels(router + "rule: 'Host(`a.test`) || PathPrefix(`/a`)'"):              "choose one with --route",
-		labels(router + "rule: 'Host(`$UNSET`)'"):                                  "the variable UNSET is not set",
-		labels(host + "traefik.enable: 'false'"):                                   "no label names a host",
+		{labels(host + uses + "m, " + middleware + "m.stripprefix.prefixes: /a"),
+			"cannot do what " + middleware + "m.stripprefix.prefixes"},
+		{labels(host + "traefik.http.services.a.loadbalancer.server.scheme: https"),
+			"cannot do what traefik.http.services.a"},
+		{labels(router + "rule: 'HostRegexp(`.+`)'"), "choose one with --route a=HOST:PORT"},
+		{labels(router + "rule: 'Host(`a.test`) || PathPrefix(`/a`)'"), "choose one with --route"},
+		{labels(router + "rule: 'Host(`$UNSET`)'"), "the variable UNSET is not set"},
+		{labels(host + "traefik.enable: 'false'"), "no label names a host"},
 	} {
+		fields, want := c.fields, c.want
 		if _, got := routeOf(t, proxied+fields, Options{}); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", fields, got, want)
 		}
@@ -118,7 +129,8 @@ func TestRouteNeverDropsTheProtectionOfLabels(t *testing.T) {
 			"x-supnode":           {fields: "expose: [80], x-supnode: {route: b.test}, "},
 			"--route":             {flags: proxylabels.Flags{"a": {Hosts: []string{"b.test"}, Port: 80}}},
 		} {
-			if _, got := routeOf(t, c.fields+fields, Options{Routes: c.flags}); !strings.Contains(got, want) || strings.Contains(got, "hunter2") {
+			_, got := routeOf(t, c.fields+fields, Options{Routes: c.flags})
+			if !strings.Contains(got, want) || strings.Contains(got, "hunter2") {
 				t.Errorf("%s with %s: got %s, want %s", fields, way, got, want)
 			}
 		}

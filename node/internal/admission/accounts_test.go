@@ -12,7 +12,8 @@ func TestNameWithTheUserIDOfAnotherAppIsRefused(t *testing.T) {
 	const first, second = "app7764", "app14168" // both have the ID 2052943414
 	deploy := func(name sup.Name, args sup.ExecArgs) fsm.Command {
 		args.Command = "/bin/true"
-		cmd := apply(sup.Spec{Name: name, Children: []sup.ChildSpec{{ID: "c", Behavior: sup.ExecBehavior, Args: sup.Args(args)}}}.WithDefaults())
+		child := sup.ChildSpec{ID: "c", Behavior: sup.ExecBehavior, Args: sup.Args(args)}
+		cmd := apply(sup.Spec{Name: name, Children: []sup.ChildSpec{child}}.WithDefaults())
 		cmd.Request = &fsm.Request{Key: "key"}
 		return cmd
 	}

@@ -241,7 +241,8 @@ func TestFirstDryRunOfComposeProjectMayLackAnonymousVolumes(t *testing.T) {
 	next := applyLines("db postgres -")
 	next.ApplyManifest.Spec.Compose = true
 	if r := w.checker().Admit(t.Context(), next, DryRun); len(r.Resolved) != 1 || r.Problem == nil {
-		t.Errorf("the dry run gets %v and the images %v, want a refusal with the image, from which the converter learns", r.Problem, r.Resolved)
+		t.Errorf("the dry run gets %v and the images %v, want a refusal with the image, from which the converter learns",
+			r.Problem, r.Resolved)
 	}
 	next.ApplyManifest.Spec.Origin = &sup.Origin{Directory: "/shop"} // the converter of release 0.13
 	if preview, real := w.verdict(next, DryRun), w.verdict(next, Submit); !strings.HasPrefix(preview, "warned") || !strings.HasPrefix(real, "refused") {

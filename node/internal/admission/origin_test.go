@@ -40,7 +40,8 @@ func TestManifestOfAnotherRepositoryCannotReplaceAnApp(t *testing.T) {
 
 func checkout(remote, dir string, files ...string) sup.Origin {
 	return sup.Origin{
-		Repository: remote + "/deploy", Remote: remote, Tracked: true, Directory: dir, Files: files, NamedAfterDirectory: true, Explicit: true,
+		Repository: remote + "/deploy", Remote: remote, Tracked: true, Directory: dir, Files: files,
+		NamedAfterDirectory: true, Explicit: true,
 	}
 }
 
@@ -53,7 +54,8 @@ func TestProjectNamedAfterItsDirectoryCannotReplaceAnother(t *testing.T) {
 	named.NamedAfterDirectory = false
 	w.deploy(w.applyFrom(named))
 	w.wantRefusal("another checkout", w.applyFrom(checkout("git.test/shop", "/home/deploy", "compose.yaml")))
-	w.wantRefusal("another file", w.applyFrom(checkout("git.test/shop", "/ci/deploy", "monitoring.yaml")), "compose.yaml and prod.yaml", "-p NEW_NAME")
+	w.wantRefusal("another file", w.applyFrom(checkout("git.test/shop", "/ci/deploy", "monitoring.yaml")),
+		"compose.yaml and prod.yaml", "-p NEW_NAME")
 	w.wantRefusal("stdin", w.applyFrom(sup.Origin{Repository: shop.Repository, Directory: shop.Directory, NamedAfterDirectory: true}))
 	w.wantRefusal("another directory", w.applyFrom(sup.Origin{Directory: "/blog/deploy", NamedAfterDirectory: true}), "-p NEW_NAME")
 

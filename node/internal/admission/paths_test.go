@@ -15,7 +15,8 @@ const service = `{"id": "web", "image": "app", "network": "private", "init": fal
 
 // project returns the apply of a Compose project, as today's converter writes it.
 func (w *world) project(children string) fsm.Command {
-	return w.manifestOf(`"compose": true, "selector": "spread", "origin": {"directory": "/shop", "explicit": true}, "children": [` + children + `]`)
+	return w.manifestOf(`"compose": true, "selector": "spread", "origin": {"directory": "/shop", "explicit": true},
+		"children": [` + children + `]`)
 }
 
 // export returns the members of the manifest that a user gets from the app shop.
@@ -49,12 +50,16 @@ var pathsOf = map[string]func(w *world, command string) fsm.Command{
 	},
 	"bare template": func(w *world, command string) fsm.Command {
 		w.deploy(pool(sup.ChildSpec{Behavior: sup.ExecBehavior}))
-		return fsm.Command{Request: &fsm.Request{}, StartChild: &fsm.StartChild{Supervisor: "shop", Args: [][]byte{[]byte("{" + command + "}")}}}
+		return fsm.Command{Request: &fsm.Request{}, StartChild: &fsm.StartChild{
+			Supervisor: "shop", Args: [][]byte{[]byte("{" + command + "}")},
+		}}
 	},
 	"key of a bare template": func(w *world, command string) fsm.Command {
 		w.deploy(pool(sup.ChildSpec{Behavior: sup.ExecBehavior}))
 		key := sup.Key{Supervisor: "shop", Child: "db"}
-		return fsm.Command{Request: &fsm.Request{}, Activate: &fsm.Activate{Key: key, Create: true, Args: [][]byte{[]byte("{" + command + "}")}}}
+		return fsm.Command{Request: &fsm.Request{}, Activate: &fsm.Activate{
+			Key: key, Create: true, Args: [][]byte{[]byte("{" + command + "}")},
+		}}
 	},
 	"Go": func(_ *world, command string) fsm.Command {
 		child := sup.ChildSpec{ID: "db", Behavior: sup.ExecBehavior, Args: []json.RawMessage{[]byte("{" + command + "}")}}
@@ -102,7 +107,8 @@ func TestEveryPathMeansTheSame(t *testing.T) {
 			child = w.child(sup.NthChild(1))
 		}
 		command, _ := sup.ParseExecArgs(child.Spec.Args)
-		if want := []string{"$A", "${B}", "$$C", "x$$D"}; !child.Spec.IsPrivate() || !command.Image.Pinned() || !slices.Equal(command.Args, want) {
+		want := []string{"$A", "${B}", "$$C", "x$$D"}
+		if !child.Spec.IsPrivate() || !command.Image.Pinned() || !slices.Equal(command.Args, want) {
 			t.Errorf("%s: the child runs %s, want a private network, a pinned image and the arguments %q", name, child.Spec.Args, want)
 		}
 		again := w.checker().Admit(t.Context(), w.manifestOf(w.export()), DryRun)
@@ -144,7 +150,8 @@ func TestReferencesThatStayValid(t *testing.T) {
 
 func TestUploadedFileIsSearchedForReferences(t *testing.T) {
 	w := newWorldWithVariables(t)
-	w.wantRefusal("a directory", w.childOf(`"command": "/db", "env_secret": "plain", "files": {"conf": {"from": "`+string(testBundle)+`"}}`),
+	w.wantRefusal("a directory",
+		w.childOf(`"command": "/db", "env_secret": "plain", "files": {"conf": {"from": "`+string(testBundle)+`"}}`),
 		"${PW} in the file conf")
 }
 
@@ -175,7 +182,8 @@ func TestProjectOfTheLastReleaseKeepsItsMeaning(t *testing.T) {
 func TestBackupPolicyNeedsItsVolume(t *testing.T) {
 	w := newWorld(t)
 	manifest := func(policy, volume string) fsm.Command {
-		return w.manifestOf(`"backups": {"` + policy + `": "live"}, "children": [{"id": "db", "command": "/db", "volumes": ["` + volume + `"]}]`)
+		return w.manifestOf(`"backups": {"` + policy + `": "live"},
+			"children": [{"id": "db", "command": "/db", "volumes": ["` + volume + `"]}]`)
 	}
 	w.wantRefusal("a typo", manifest("pg-data", "pgdata"), "backups.pg-data", "pgdata")
 	w.wantRefusal("a mounted volume", manifest("pgdata", "pgdata"))

@@ -13,7 +13,9 @@ import (
 func newWorldOfTwo(t *testing.T) *world {
 	w := newWorld(t)
 	w.do(apply(sup.Spec{Name: "other", Children: []sup.ChildSpec{{ID: "a", Behavior: "actor"}}}.WithDefaults()))
-	w.do(fsm.Command{Register: &fsm.Register{Node: "n2", ID: "id2", Addr: "127.0.0.1:7102", Level: format.Version, Behaviors: []string{"actor", "exec"}}})
+	w.do(fsm.Command{Register: &fsm.Register{
+		Node: "n2", ID: "id2", Addr: "127.0.0.1:7102", Level: format.Version, Behaviors: []string{"actor", "exec"},
+	}})
 	return w
 }
 

@@ -52,7 +52,9 @@ func TestOnlyStatus500EndsALongStart(t *testing.T) {
 	}
 	r, base := newRig(t), machine.Base(2)
 	answering := func(port, status int, limit time.Duration) agent.Spawn {
-		return r.startAnswering(r.dir, port, status, func(s *agent.Spawn) { s.InitTimeout, s.ErrorTimeout = int64(time.Hour), int64(limit) })
+		return r.startAnswering(r.dir, port, status, func(s *agent.Spawn) {
+			s.InitTimeout, s.ErrorTimeout = int64(time.Hour), int64(limit)
+		})
 	}
 	recovering := answering(base+1, 503, time.Millisecond)
 	if e := r.waitEnd(answering(base+2, 500, 300*time.Millisecond)); !strings.Contains(e.Detail, "status 500") {

@@ -250,13 +250,15 @@ func TestHostAccessLocksAnAppUntilItIsRemoved(t *testing.T) {
 		}
 		w.want("a restart while "+state, w.checker(operator).CheckRequest(restart), "can only read shop")
 		w.want("a harmless manifest while "+state, w.checker(operator).CheckRequest(apply(manifest(t, "shop", container))), "can only read")
-		w.want("a put while "+state, w.checker(operator).CheckRequest(fsm.Command{PutSecret: &fsm.PutSecret{Name: "shop.a"}}), "can only read")
+		w.want("a put while "+state,
+			w.checker(operator).CheckRequest(fsm.Command{PutSecret: &fsm.PutSecret{Name: "shop.a"}}), "can only read")
 		w.want("its secret while "+state, w.checker(operator).CheckRequest(preview), "secret")
 	}
 	w.apply("shop", auto+`, "secrets": {"A": "shop-db"}`)
 	w.want("a restart after the correction", w.checker(operator).CheckRequest(restart), "")
 	w.want("its secret after the correction", w.checker(operator).CheckRequest(preview), "")
-	w.want("a rollback to host access", w.checker(operator).CheckRequest(fsm.Command{Rollback: &fsm.Rollback{Name: "shop", Revision: 1}}), "user: auto")
+	w.want("a rollback to host access",
+		w.checker(operator).CheckRequest(fsm.Command{Rollback: &fsm.Rollback{Name: "shop", Revision: 1}}), "user: auto")
 
 	added := manifest(t, "shop", `"command": "/bin/sh"`).Children[0]
 	added.ID = "console"
@@ -274,7 +276,8 @@ func TestSecretCanBeChangedUnlessItIsSharedOrUnreadable(t *testing.T) {
 		"zebra-key": "may not", "shop-new": "may not", "acme:shop.test": "may not", "backup:repository": "may not",
 	} {
 		for _, cmd := range []fsm.Command{
-			{PutSecret: &fsm.PutSecret{Name: name}}, {RevertSecret: &fsm.RevertSecret{Name: name}}, {DeleteSecret: &fsm.DeleteSecret{Name: name}},
+			{PutSecret: &fsm.PutSecret{Name: name}}, {RevertSecret: &fsm.RevertSecret{Name: name}},
+			{DeleteSecret: &fsm.DeleteSecret{Name: name}},
 		} {
 			w.want("changing "+name, w.checker(operator).CheckRequest(cmd), refusal)
 		}
@@ -303,7 +306,8 @@ func TestDefaultsLetATokenRollBack(t *testing.T) {
 	}
 	w.do(fsm.Command{PurgeSupervisor: &fsm.PurgeSupervisor{Name: "zebra"}})
 	w.apply("shop", container)
-	rollback, granted := fsm.Command{Rollback: &fsm.Rollback{Name: "shop", Revision: 1}}, (&auth.Grant{Role: sup.RoleOperator, Scope: got}).Encode()
+	rollback := fsm.Command{Rollback: &fsm.Rollback{Name: "shop", Revision: 1}}
+	granted := (&auth.Grant{Role: sup.RoleOperator, Scope: got}).Encode()
 	w.want("a rollback without grants", w.checker(operator).CheckRequest(rollback), "may not")
 	w.want("a rollback", w.checker(granted).CheckRequest(rollback), "")
 	w.want("reading a pull secret", w.checker(granted).CheckRequest(apply(manifest(t, "shop", auto+`, "env_secret": "hub"`))), "secret")

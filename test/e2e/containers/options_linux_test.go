@@ -48,7 +48,8 @@ func TestContainerOptions(t *testing.T) {
 	h.Refuses("supnode apply uncovered.yaml", "keeps data in /cache (VOLUME)")
 	s.Write("shop.yaml", s.Expand(optionsManifest))
 	h.Run("supnode apply --watch 0 shop.yaml")
-	h.Await("supnode logs shop/db", "pid=1 host=db.test seeded private stdin", "size=2048k", "size=1024k", "/file: Read-only", "NoNewPrivs: 1",
+	h.Await("supnode logs shop/db", "pid=1 host=db.test seeded private stdin", "size=2048k", "size=1024k",
+		"/file: Read-only", "NoNewPrivs: 1",
 		"ran /hook", "ran /run/supnode/")
 	for _, name := range []string{"volumes/data/rows", "volumes/probed"} {
 		if text, err := os.ReadFile(s.Path(name)); string(text) != "row\n" {

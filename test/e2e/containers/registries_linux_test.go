@@ -34,7 +34,8 @@ func (s *sandbox) callRegistry(method, reference, index string) string {
 func (s *sandbox) pushIndex(own, foreign, attestation string) string {
 	s.Helper()
 	entry := func(digest, system, architecture string) string {
-		const format = `{"mediaType": "application/vnd.oci.image.manifest.v1+json", "digest": %q, "size": %d, "platform": {"os": %q, "architecture": %q}}`
+		const format = `{"mediaType": "application/vnd.oci.image.manifest.v1+json", "digest": %q, "size": %d, ` +
+			`"platform": {"os": %q, "architecture": %q}}`
 		return fmt.Sprintf(format, digest, len(s.callRegistry("GET", digest, "")), system, architecture)
 	}
 	index := fmt.Sprintf(`{"schemaVersion": 2, "mediaType": "application/vnd.oci.image.index.v1+json", "manifests": [%s, %s, %s]}`,

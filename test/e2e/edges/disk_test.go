@@ -181,7 +181,8 @@ func TestFullDiskOfTheOnlyServer(t *testing.T) {
 	starts := filepath.Join(l.dir, "starts")
 	wantOutput(t, cli("run", "site", "--", "/bin/sh", "-c", "echo $$ >> "+starts+"; exec sleep 1000"), "site")
 	create := func(i int) bool {
-		body := fmt.Sprintf(`{"name": "s%d", "children": [{"id": "c", "behavior": "exec", "count": 0, "args": [{"command": "/bin/true", "env": {"A": %q}}]}]}`,
+		body := fmt.Sprintf(`{"name": "s%d", "children": [{"id": "c", "behavior": "exec", "count": 0, `+
+			`"args": [{"command": "/bin/true", "env": {"A": %q}}]}]}`,
 			i, base64.StdEncoding.EncodeToString(noise(60_000)))
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second) // the write that fills the log gets no answer
 		defer cancel()

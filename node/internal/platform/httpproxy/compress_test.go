@@ -38,7 +38,11 @@ func TestCompressionChoosesItsResponses(t *testing.T) {
 		}
 		http.ServeContent(w, r, "", time.Time{}, strings.NewReader(text))
 	}, withRoute(Route{Compress: true}))
-	const compressed, varies, untouched = `200 [gzip] W/"1" [Accept-Encoding] []`, `200 [] "1" [Accept-Encoding] [bytes]`, `200 [] "1" [] [bytes]`
+	const (
+		compressed = `200 [gzip] W/"1" [Accept-Encoding] []`
+		varies     = `200 [] "1" [Accept-Encoding] [bytes]`
+		untouched  = `200 [] "1" [] [bytes]`
+	)
 	for _, c := range []struct{ method, path, header, value, want string }{
 		{"GET", "", "Accept-Encoding", "br, GZIP;q=0.5", compressed},
 		{"HEAD", "", "Accept-Encoding", "gzip", compressed},
@@ -59,7 +63,9 @@ func TestCompressionChoosesItsResponses(t *testing.T) {
 		for _, site := range []string{"http://plain.test/api", "https://shop.test/api"} {
 			res, body := r.fetch(c.method, site+c.path, "Accept-Encoding", "gzip", c.header, c.value)
 			h := res.Header
-			if got := fmt.Sprintf("%d %s %s %s %s", res.StatusCode, h["Content-Encoding"], h.Get("Etag"), h["Vary"], h["Accept-Ranges"]); got != c.want {
+			got := fmt.Sprintf("%d %s %s %s %s",
+				res.StatusCode, h["Content-Encoding"], h.Get("Etag"), h["Vary"], h["Accept-Ranges"])
+			if got != c.want {
 				t.Errorf("%s %s%s with %s: %s got %s, want %s", c.method, site, c.path, c.header, c.value, got, c.want)
 			}
 			if c.method == "GET" && h.Get("Content-Encoding") == "gzip" {

@@ -175,7 +175,8 @@ func TestPreviousPasswordsAreNotUsedForANewVersion(t *testing.T) {
 	route := &fsm.Route{Guard: &fsm.Guard{Password: "users"}}
 	before := newGuard(c, route)
 	c.Services.Secrets["users"] = 2
-	if after := newGuard(c, route); before.Passwords == nil || after.Passwords != nil || !after.NeedsPassword || after.Rules == before.Rules {
+	after := newGuard(c, route)
+	if before.Passwords == nil || after.Passwords != nil || !after.NeedsPassword || after.Rules == before.Rules {
 		t.Errorf("a rotation changes the guard from %+v to %+v, want other rules and no passwords", before, after)
 	}
 }

@@ -92,7 +92,9 @@ func TestIDFollowsFromTheNameWhereProgramsFindIt(t *testing.T) {
 		files map[string]string
 		want  uint32
 	}{
-		"a new host":         {Host{CanMount: true}, map[string]string{"proc/self/uid_map": "  0  0 4294967295\n", "1.app": "blog\n"}, shopID},
+		"a new host": {
+			Host{CanMount: true}, map[string]string{"proc/self/uid_map": "  0  0 4294967295\n", "1.app": "blog\n"}, shopID,
+		},
 		"a record of 0.13":   {Host{CanMount: true}, map[string]string{"2.app": "shop\n"}, 60802},
 		"a guardian of 0.13": {Host{CanMount: true, GuardianIsCurrent: oldGuardian}, nil, 60801},
 		"unprivileged LXC":   {Host{CanMount: true}, map[string]string{"proc/self/gid_map": "0 100000 65536\n"}, 60801},
