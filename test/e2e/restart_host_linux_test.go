@@ -37,6 +37,13 @@ func serveWeb() {
 		time.Sleep(30 * time.Millisecond) // so that a stop is likely to come in the middle
 		fmt.Fprint(w, os.Getpid())
 	})
+	http.HandleFunc("/events", func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "text/event-stream")
+		for ; r.Context().Err() == nil; time.Sleep(50 * time.Millisecond) {
+			fmt.Fprint(w, ":\n")
+			http.NewResponseController(w).Flush()
+		}
+	})
 	http.HandleFunc("/file", func(w http.ResponseWriter, r *http.Request) { http.ServeFile(w, r, r.URL.Query().Get("path")) })
 	http.HandleFunc("/via", func(w http.ResponseWriter, r *http.Request) {
 		time.Sleep(5 * time.Millisecond) // so that a restart is likely to begin in the middle

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -211,4 +212,28 @@ func ownAddress(t *testing.T) string {
 	}
 	t.Skip("the host has only loopback addresses")
 	return ""
+}
+
+// A node with a keeper, as on every installed host, reaches its retired proxy through a socket of its own.
+func TestMaintenanceEndsAStreamFromBeforeARestart(t *testing.T) {
+	t.Parallel()
+	s, addr := &sites{Cluster: harness.New(t, harness.Config{})}, machine.Addr()
+	s.Keeper = true
+	s.Must(s.Node("n1").Configure(fmt.Sprintf("routes: {http: %q}", addr)))
+	s.StartNodes(s.Names()...)
+	s.Run(s.manifest("shop", "1", `route: {hosts: [shop.test], tls: "off", nodes: [n1]}`))
+	q, _ := http.NewRequestWithContext(s.Ctx, "GET", "http://"+addr+"/events", nil)
+	q.Host = "shop.test"
+	var stream *http.Response
+	await.Nil(t, "the route answers", func() (err error) { stream, err = new(http.Transport).RoundTrip(q); return err })
+	defer stream.Body.Close()
+	var hasEnded atomic.Bool
+	go func() { io.Copy(io.Discard, stream.Body); hasEnded.Store(true) }()
+
+	s.Run("supnode nodes restart n1")
+	if hasEnded.Load() {
+		t.Fatalf("the stream with status %d has not outlasted the restart", stream.StatusCode)
+	}
+	s.Run("supnode maintenance on shop")
+	await.True(t, "the stream has ended", hasEnded.Load)
 }
