@@ -18,6 +18,9 @@ var egressRules = []string{
 	"-o podman0 -m conntrack --ctstate RELATED,ESTABLISHED -m comment --comment supnode -j ACCEPT",
 }
 
+// nftBridges is the set of names that Podman's bridge has with netavark, and with CNI, as on Debian 12.
+const nftBridges = "{ podman0, cni-podman0 }"
+
 var (
 	// forwardDefault matches the rule with which a firewall begins to handle all packets that no other rule has matched.
 	forwardDefault = regexp.MustCompile(`^-A FORWARD -j (DROP|REJECT|ufw-after-logging-forward)\b`)
@@ -85,8 +88,8 @@ func droppingChains(ruleset string) (problems []string) {
 				continue
 			}
 			problems = append(problems, fmt.Sprintf("the firewall drops forwarded packets and has no rule for containers; run "+
-				"`nft 'insert rule %[1]s iifname podman0 accept; insert rule %[1]s oifname podman0 ct state established,related accept'`, "+
-				"and add both rules to its config file", chain))
+				"`nft 'insert rule %[1]s iifname %[2]s accept; insert rule %[1]s oifname %[2]s ct state established,related accept'`, "+
+				"and add both rules to its config file", chain, nftBridges))
 		}
 	}
 	return problems

@@ -46,6 +46,16 @@ func TestDroppingChainsAreReported(t *testing.T) {
 	}
 }
 
+// Any rule for a bridge ends the report, so the advice must suit both of Podman's network backends.
+func TestAdvisedRulesNameBothBridges(t *testing.T) {
+	advice := fmt.Sprint(droppingChains("table inet filter {\nchain forward { type filter hook forward priority 0; policy drop;\n}\n}"))
+	for _, want := range []string{"iifname { podman0, cni-podman0 }", "oifname { podman0, cni-podman0 }"} {
+		if !strings.Contains(advice, want) {
+			t.Errorf("the advice is %q, want a rule with %q", advice, want)
+		}
+	}
+}
+
 // No listing may put its own text into a rule, or quotes into the suggested command.
 func FuzzForwardListings(f *testing.F) {
 	f.Add("")
