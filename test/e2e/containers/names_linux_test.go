@@ -99,6 +99,7 @@ func TestPrivateContainersReachOnlyTheirSiblings(t *testing.T) {
 	h.Contains(h.Run(networkFiles), "verdict")
 	h.Run("supnode sup stop shop; supnode sup stop blog")
 	h.Await("echo left: $("+networkFiles+"; ls /run/netns).", "left: .")
+	h.Run("supnode rm shop; supnode rm blog") // the routes of a stopped app still answer
 	h.Await("busybox wget -qO- $SUPNODE_ADDR/metrics", "supnode_proxy_running 0")
 }
 
