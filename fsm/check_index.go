@@ -86,7 +86,7 @@ func (sv *supervisor) checkIndexes() error {
 // checkReplicaIndex compares sv.replicas with the children. Rebuilding the members of the sets would be
 // slow, so it counts the indexed members, and takes one off for each child that it finds among them.
 func (sv *supervisor) checkReplicaIndex() error {
-	want, unmatched := replicaIndex{members: sv.replicas.members, listened: sv.replicas.listened}, 0
+	want, unmatched := replicaIndex{members: sv.replicas.members, listened: sv.replicas.listened, mentions: sv.replicas.mentions}, 0
 	for _, ids := range want.members { // any order: it is a sum
 		unmatched += max(len(ids), 1) // an empty set must not be in the index, so it counts as an extra member
 	}
@@ -99,6 +99,9 @@ func (sv *supervisor) checkReplicaIndex() error {
 			}
 			unmatched--
 		}
+	}
+	if sv.record.Op != nil { // see mentioning
+		want.mentions = sv.replicas.mentions
 	}
 	switch {
 	case unmatched > 0:

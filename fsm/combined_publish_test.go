@@ -46,6 +46,7 @@ func (g *scenario) listening() []int {
 // checkServices checks that a port number belongs to one tree, and that the table has every running
 // publisher and no other incarnation. A cache that skips some entries must have the same table.
 func checkServices(g *scenario) {
+	checkMentions(g)
 	if g.s.Index()%3 != 0 {
 		if cached, _ := g.services.Update(g.s); !reflect.DeepEqual(cached, g.s.Services()) {
 			g.Fatalf("the cache has the services %+v, want %+v", cached, g.s.Services())

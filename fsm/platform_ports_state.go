@@ -28,6 +28,11 @@ const (
 // declared yields the worker specs that are in effect or may take effect without a further admission:
 // those of children, of reverts, and of operations that are in progress or queued.
 func (s *State) declared(scope portScope) iter.Seq2[sup.Name, *sup.ChildSpec] {
+	return s.declaredWith(scope, allMentions)
+}
+
+// declaredWith is like declared, but may omit the specs that have none of the wanted names.
+func (s *State) declaredWith(scope portScope, wanted mentions) iter.Seq2[sup.Name, *sup.ChildSpec] {
 	return func(yield func(sup.Name, *sup.ChildSpec) bool) {
 		for sv := range s.supervisors.All() {
 			if rec := sv.record; rec.Status == sup.StatusStopped || scope != allSpecs && rec.hasTemplate() {
@@ -37,7 +42,7 @@ func (s *State) declared(scope portScope) iter.Seq2[sup.Name, *sup.ChildSpec] {
 			if scope == publishing && sv.record.applying() && s.has(feature.HeldPorts) {
 				fields |= stepSpecs // a replacement that has started can still be reverted
 			}
-			for held := range sv.specs(fields) {
+			for held := range sv.specs(s.mentioning(sv, wanted, fields)) {
 				for k, c := range held.workers(sup.DeclaredWorkers) {
 					if !yield(k.Supervisor, c) {
 						return
@@ -91,7 +96,7 @@ func (s *State) mayPublish(n sup.Name, spec *sup.Spec, own sup.Name, assumedSecr
 	// Choose the lowest port and holder, so that the message does not depend on the order of records.
 	var port int
 	var holder string
-	for of, c := range s.declared(publishing) {
+	for of, c := range s.declaredWith(publishing, mentionsOf(anyPublishedPort)) {
 		for _, p := range c.Publish {
 			at := p.Listen.Port()
 			if _, wanted := ports[at]; !wanted || TopLevel(of) == own {

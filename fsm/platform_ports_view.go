@@ -170,11 +170,11 @@ func (s *State) NewPorts(n sup.Name, spec *sup.Spec, whole bool) (added Services
 		return added, nil
 	}
 	current := map[sup.ListenAddr][]sup.NodeName{}
-	scope := allSpecs
+	scope, wanted := allSpecs, allMentions
 	if len(published) == 0 {
-		scope = publishing
+		scope, wanted = publishing, mentionsOf(anyPublishedPort)
 	}
-	for of, c := range s.declared(scope) {
+	for of, c := range s.declaredWith(scope, wanted) {
 		replaced, other := whole && TopLevel(of) == n, sup.Key{Supervisor: of, Child: c.ID}
 		if k, ok := published[c.Port]; ok && !replaced {
 			return added, invalidField("publish",
@@ -275,7 +275,8 @@ func (s *State) ReplacedBackends(cmd Command) map[int][]Backend {
 	if apply == nil || apply.Scaled != nil {
 		return nil
 	}
-	services := slices.DeleteFunc(s.Services().Ports, func(p Service) bool { return TopLevel(p.Owner.Supervisor) != apply.Spec.Name })
+	others := func(sv *supervisor) bool { return TopLevel(sv.record.Name) != apply.Spec.Name }
+	services := s.only(slices.DeleteFunc(slices.Collect(s.supervisors.All()), others), nil).Services().Ports
 	if len(services) == 0 {
 		return nil
 	}

@@ -35,6 +35,7 @@ func (s *State) hasRoute(top sup.Name) bool {
 func (s *State) mayRoute(n sup.Name, spec *sup.Spec, own sup.Name, assumedSecrets ...string) *sup.Problem {
 	owners, tls := map[string]sup.Key{}, map[string]string{}
 	var routes []*sup.Route // one for each owner
+	var hosts mentions
 	for k, c := range spec.Workers(n, sup.DeclaredWorkers) {
 		if c.Route == nil {
 			continue
@@ -46,6 +47,7 @@ func (s *State) mayRoute(n sup.Name, spec *sup.Spec, own sup.Name, assumedSecret
 			routes = append(routes, c.Route)
 		}
 		for _, host := range c.Route.AllHosts() {
+			hosts.add(host)
 			owners[host+c.Route.Path], tls[host] = sup.Key{Supervisor: k.Supervisor, Child: c.ManifestID()}, c.Route.TLS
 		}
 	}
@@ -53,7 +55,7 @@ func (s *State) mayRoute(n sup.Name, spec *sup.Spec, own sup.Name, assumedSecret
 		return nil
 	}
 	var first *sup.Problem // the conflict whose text sorts first, whatever the order of the records
-	for of, c := range s.declared(publishing) {
+	for of, c := range s.declaredWith(publishing, hosts) {
 		if c.Route == nil || TopLevel(of) == own {
 			continue
 		}

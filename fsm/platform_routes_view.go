@@ -219,7 +219,8 @@ func (r *Route) versionOf(c *sup.ChildSpec) uint64 {
 }
 
 // ListenersWith returns the nodes of the routes and the published ports once the children of spec are
-// added to its supervisor, or replace its tree if whole is set.
+// added to its supervisor, or replace its tree if whole is set. Unless spec publishes a port, it may omit the
+// routes that exist already, because no new port can conflict with them.
 func (s *State) ListenersWith(spec *sup.Spec, whole bool) Services {
 	t, seen := Services{Nodes: s.serviceNodes()}, map[sup.Key]bool{}
 	add := func(n sup.Name, c *sup.ChildSpec) {
@@ -242,7 +243,11 @@ func (s *State) ListenersWith(spec *sup.Spec, whole bool) Services {
 	for k, c := range spec.Workers(spec.Name, sup.DeclaredWorkers) {
 		add(k.Supervisor, c)
 	}
-	for n, c := range s.declared(listening) {
+	wanted := allMentions
+	if len(t.Ports) == 0 {
+		wanted = mentionsOf(anyPublishedPort)
+	}
+	for n, c := range s.declaredWith(listening, wanted) {
 		if !whole || TopLevel(n) != spec.Name {
 			add(n, c)
 		}

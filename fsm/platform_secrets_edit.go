@@ -72,7 +72,7 @@ func (tx *txn) deleteSecret(c *DeleteSecret) Result {
 	if old == nil {
 		return refused(&sup.Problem{Code: sup.CodeSecretNotFound, Name: c.Name, Detail: fmt.Sprintf("secret %q does not exist", c.Name)})
 	}
-	for user := range tx.secretUsers() {
+	for user := range tx.secretUsers(mentionsOf(c.Name)) {
 		if user.secret == c.Name {
 			return refused(conflict(sup.Key{Supervisor: user.Supervisor},
 				"secret %q is used by %s; remove it from the manifest or stop the supervisor first", c.Name, user.Key))

@@ -66,8 +66,8 @@ type secretUser struct {
 const templateUser sup.ChildID = "*"
 
 // secretUsers yields every mention of a secret by a spec that a live supervisor may yet start.
-// Users can repeat.
-func (s *State) secretUsers() iter.Seq[secretUser] {
+// Users can repeat. It may omit the secrets that are not wanted.
+func (s *State) secretUsers(wanted mentions) iter.Seq[secretUser] {
 	return func(yield func(secretUser) bool) {
 		for sv := range s.supervisors.All() {
 			if sv.record.Status == sup.StatusStopped {
@@ -75,7 +75,7 @@ func (s *State) secretUsers() iter.Seq[secretUser] {
 			}
 			// The error of a deletion names the first user, so this order is part of Apply.
 			for _, fields := range []specScope{ownManifest, childSpecs | nextManifest | unaddedSpecs | queuedManifests | queuedChildren} {
-				for held := range sv.specs(fields) {
+				for held := range sv.specs(s.mentioning(sv, wanted, fields)) {
 					if !held.secretUsers(sv.record.hasTemplate(), yield) {
 						return
 					}

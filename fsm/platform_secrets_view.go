@@ -37,7 +37,9 @@ func (s *State) describeSecrets(secrets []*Secret) []sup.SecretInfo {
 	if len(secrets) == 0 {
 		return list
 	}
+	var names mentions
 	for i, x := range secrets {
+		names.add(x.Name)
 		list[i] = sup.SecretInfo{Name: x.Name, Version: x.Current.Number, Key: x.Current.KeyID, UpdatedAt: time.Unix(0, x.UpdatedAt).UTC()}
 		if x.Previous != nil {
 			list[i].Previous, list[i].PreviousKey = x.Previous.Number, x.Previous.KeyID
@@ -56,7 +58,7 @@ func (s *State) describeSecrets(secrets []*Secret) []sup.SecretInfo {
 		}
 		return info
 	}
-	for user := range s.secretUsers() {
+	for user := range s.secretUsers(names) {
 		info := addUser(user)
 		if info == nil {
 			continue

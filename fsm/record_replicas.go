@@ -37,6 +37,7 @@ type replicaIndex struct {
 	// listened is set once a child, a revert or an apply has had a spec that mayListen. Until then, the
 	// searches for ports and routes skip the supervisor's specs.
 	listened bool
+	mentions mentions // covers the children's specs while there is no operation
 }
 
 // indexedSet returns the set among whose members c counts, or "".
@@ -95,6 +96,9 @@ func (x *replicaIndex) updatePacing(c *Child, by int) {
 	x.listened = x.listened || mayListen(c.Spec) || c.Swap != nil && mayListen(c.Swap.Old)
 	if c.Spec.IsPrivate() {
 		x.privates += by
+	}
+	if by > 0 {
+		x.mentions.addChild(c)
 	}
 }
 

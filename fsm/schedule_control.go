@@ -157,6 +157,7 @@ func (tx *txn) updateSchedule(sv *supervisor, c *Child, spec *sup.ChildSpec) {
 	tx.changeTiming(c, from, to)
 	if st.Run != nil && st.Run.Attempts > 0 {
 		st.NextSpec = spec
+		sv.replicas.mentions.addSpec(spec)
 		return
 	}
 	st.NextSpec = nil

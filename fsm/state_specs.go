@@ -70,6 +70,17 @@ func (sv *supervisor) specs(scope specScope) iter.Seq[heldSpec] {
 	}
 }
 
+// mentioning omits the specs of children from fields if none of them can have a wanted name. An operation gives the
+// children further specs without updating the filter, so it omits nothing during one.
+func (s *State) mentioning(sv *supervisor, wanted mentions, fields specScope) specScope {
+	has := &sv.replicas.mentions
+	overlaps := has[0]&wanted[0]|has[1]&wanted[1]|has[2]&wanted[2]|has[3]&wanted[3] != 0
+	if overlaps || wanted == allMentions || sv.record.Op != nil || s.fullScans {
+		return fields
+	}
+	return fields &^ childSpecs
+}
+
 // specs yields the selected specs of a tree, without those of its running supervisors. t may be nil.
 func (t *tree) specs(scope specScope) iter.Seq[heldSpec] {
 	return func(yield func(heldSpec) bool) {
