@@ -116,6 +116,9 @@ func (p *plan) append(b []byte, v unsafe.Pointer) ([]byte, bool) {
 			text, err := t.AppendText(make([]byte, 0, len(time.RFC3339Nano)))
 			return appendString(b, majorText, text), err == nil
 		}
+	case kindMap: // so that one small map does not send a large value to the library
+		encoded, err := Library.Marshal(reflect.NewAt(p.typ, v).Interface())
+		return append(b, encoded...), err == nil
 	default:
 		return nil, false
 	}
@@ -163,8 +166,10 @@ func (p *plan) appendStruct(b []byte, v unsafe.Pointer) (_ []byte, ok bool) {
 
 func (p *plan) isEmpty(v unsafe.Pointer) bool {
 	switch p.kind {
-	case kindPointer, kindMap:
+	case kindPointer:
 		return *(*unsafe.Pointer)(v) == nil
+	case kindMap:
+		return *(*unsafe.Pointer)(v) == nil || reflect.NewAt(p.typ, v).Elem().Len() == 0
 	case kindBool, kindUint8:
 		return *(*uint8)(v) == 0
 	case kindUint64, kindInt64:

@@ -29,9 +29,13 @@ type corners struct {
 	Float    *float64         `cbor:"5,keyasint,omitempty"`
 	Named    *struct{ A int } `cbor:"6,keyasint,omitempty"`
 	Next     *corners         `cbor:"7,keyasint"`
+	Map      map[string]int   `cbor:"8,keyasint"`
 }
 
-var types = []any{corners{}, fsm.Entry{}, fsm.Command{}, fsm.Child{}, fsm.Supervisor{}, fsm.Node{}, sup.Event{}, lease.FromAgent{}, lease.ToAgent{}}
+var types = []any{
+	corners{}, fsm.Entry{}, fsm.Command{}, fsm.Child{}, fsm.Supervisor{}, fsm.Node{}, sup.Event{}, lease.FromAgent{}, lease.ToAgent{},
+	fsm.Services{},
+}
 
 // randomize sets v, and each part of it with a probability that falls with depth.
 func randomize(r *rand.Rand, v reflect.Value, density float64) {
@@ -52,6 +56,12 @@ func randomize(r *rand.Rand, v reflect.Value, density float64) {
 		randomize(r, v.Elem(), density)
 	case k == reflect.Map:
 		v.Set(reflect.MakeMap(v.Type()))
+		for range n % 3 {
+			key, value := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
+			randomize(r, key, density)
+			randomize(r, value, density)
+			v.SetMapIndex(key, value)
+		}
 	case k == reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), int(n%3), 2))
 		for i := range v.Len() {

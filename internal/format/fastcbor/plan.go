@@ -40,7 +40,7 @@ const (
 	kindSlice
 	kindPointer
 	kindStruct
-	kindMap // supported only if nil and omitted
+	kindMap // encoded by the library, and decoded only if it is omitted
 	kindTime
 )
 
