@@ -51,7 +51,7 @@ func (s *server) account(l Listener) *account {
 
 // configure replaces the table, and drops the accounts that are no longer used.
 func (s *server) configure(c *Config) {
-	used := map[Listener]bool{}
+	used := make(map[Listener]bool, len(c.Services.Routes))
 	t := newTable(c, func(l Listener) *account {
 		used[l] = true
 		return s.account(l)
@@ -63,7 +63,7 @@ func (s *server) configure(c *Config) {
 	s.mu.Unlock()
 	if old := s.table.Swap(t); old != nil {
 		close(old.outdated)
-		s.router.proxy.Retain(func(id any) bool { return t.replicas[id] })
+		s.router.proxy.Retain(t.servesReplica)
 		s.router.streams.closeUnchecked(t)
 	}
 }

@@ -153,7 +153,7 @@ func (t *table) admitSibling(from sup.NodeName, q streamRequest) (*pool, *fsm.Ba
 		}
 	}
 	if p, err := t.siblingPool(*q.Sibling); err == nil {
-		if b := p.byID[q.Run]; b != nil && b.Node == t.Node {
+		if b := p.backend(q.Run); b != nil && b.Node == t.Node {
 			return p, b, nil
 		}
 	}

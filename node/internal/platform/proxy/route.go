@@ -46,9 +46,8 @@ type RouteSettings struct {
 
 // routeTable is the part of a table that concerns routes.
 type routeTable struct {
-	web      httpproxy.Table // only the routes that this node serves
-	routes   map[string]routePool
-	replicas map[any]bool // by routeReplica
+	web    httpproxy.Table // only the routes that this node serves
+	routes map[string]routePool
 }
 
 type routePool struct {
@@ -64,8 +63,10 @@ type routeReplica struct {
 }
 
 func newRouteTable(c *Config, account func(Listener) *account) routeTable {
-	t := routeTable{routes: map[string]routePool{}, replicas: map[any]bool{}, web: httpproxy.Table{Hosts: map[string]*httpproxy.Host{},
-		Thumbprint: c.Routes.Thumbprint, Routes: map[string]httpproxy.Route{}, Trusted: c.Routes.Trusted, Balancers: c.Routes.Balancers,
+	size := len(c.Services.Routes) + len(c.Services.Stopped)
+	t := routeTable{routes: make(map[string]routePool, size), web: httpproxy.Table{
+		Hosts: make(map[string]*httpproxy.Host, size), Routes: make(map[string]httpproxy.Route, size),
+		Thumbprint: c.Routes.Thumbprint, Trusted: c.Routes.Trusted, Balancers: c.Routes.Balancers,
 		HTTPPort: c.Routes.HTTPPort, HTTPSPort: c.Routes.HTTPSPort, PublicPort: c.Routes.PublicPort}}
 	for i := range c.Services.Routes {
 		t.add(c, &c.Services.Routes[i], false, account)
@@ -77,10 +78,10 @@ func newRouteTable(c *Config, account func(Listener) *account) routeTable {
 }
 
 func (t *routeTable) add(c *Config, r *fsm.Route, stopped bool, account func(Listener) *account) {
-	guard := newGuard(c, r)
-	p := newPool(r.Replicas(), streamRequest{Route: r.Name(), Rules: guard.Rules}, account(Listener{Kind: kindRoute, Name: r.Name()}))
+	name, guard := r.Name(), newGuard(c, r)
+	p := newPool(r.Replicas(), streamRequest{Route: name, Rules: guard.Rules}, account(Listener{Kind: kindRoute, Name: name}))
 	p.sticky = newStickiness(r)
-	t.routes[r.Name()] = routePool{r, p}
+	t.routes[name] = routePool{r, p}
 	if !r.ServedBy(c.Node) {
 		return
 	}
@@ -91,22 +92,33 @@ func (t *routeTable) add(c *Config, r *fsm.Route, stopped bool, account func(Lis
 	if p.sticky != nil {
 		served.Cookie, served.CookiePath = p.sticky.cookieName(), r.Path
 	}
-	t.web.Routes[r.Name()] = served
-	for _, b := range r.Replicas() {
-		t.replicas[routeReplica{r.Name(), idOf(&b), b.Port}] = true
-	}
+	t.web.Routes[name] = served
 	host := t.web.Hosts[r.Host]
 	if host == nil {
-		host = &httpproxy.Host{
-			TLS: r.Secret != "", ACME: r.UsesACME(), Certificate: certs.Lazy(c.Routes.Certificates[r.Host]),
-			Redirects: map[string]string{},
-		}
+		host = &httpproxy.Host{TLS: r.Secret != "", ACME: r.UsesACME(), Certificate: certs.Lazy(c.Routes.Certificates[r.Host])}
 		t.web.Hosts[r.Host] = host
 	}
-	host.Paths, host.Redirects[r.Path] = append(host.Paths, r.Path), r.Redirect
+	host.Paths = append(host.Paths, r.Path)
+	if r.Redirect != "" {
+		if host.Redirects == nil {
+			host.Redirects = map[string]string{}
+		}
+		host.Redirects[r.Path] = r.Redirect
+	}
 	if guard.Passwords != nil && !slices.Contains(host.Passwords, guard.Passwords) {
 		host.Passwords = append(host.Passwords, guard.Passwords)
 	}
+}
+
+// servesReplica reports whether this node sends requests to a routeReplica.
+func (t *table) servesReplica(id any) bool {
+	replica, _ := id.(routeReplica)
+	r, ok := t.routes[replica.route]
+	if !ok || !r.ServedBy(t.Node) {
+		return false
+	}
+	b := r.pool.backend(replica.backendID)
+	return b != nil && b.Port == replica.port
 }
 
 // admitRoute returns the backend that a node asks for, if that node serves the route and knows its rules.
@@ -120,7 +132,7 @@ func (t *table) admitRoute(from sup.NodeName, q streamRequest) (*pool, *fsm.Back
 			Code: sup.CodeForbidden, Detail: "nodes " + string(from) + " and " + string(t.Node) + " have different rules for " + q.Route,
 		}
 	}
-	b := r.pool.byID[q.Run]
+	b := r.pool.backend(q.Run)
 	if b == nil || b.Node != t.Node {
 		return nil, nil, request.NotRunning(q.Run.Key, "is not running behind "+q.Route)
 	}

@@ -59,7 +59,7 @@ func (t *table) admit(from sup.NodeName, q streamRequest) (*pool, *fsm.Backend, 
 		return nil, nil, &sup.Problem{Code: sup.CodeForbidden, Detail: fmt.Sprintf("node %s does not publish %s", from, q.Listen)}
 	}
 	p := t.ports[q.Listen]
-	b := p.byID[q.Run]
+	b := p.backend(q.Run)
 	if b == nil || b.Node != t.Node {
 		return nil, nil, request.NotRunning(q.Run.Key, "is not running behind "+string(q.Listen))
 	}
@@ -71,8 +71,8 @@ type pool struct {
 	backends []fsm.Backend
 	request  streamRequest // names the pool to another node
 	account  *account
-	byID     map[backendID]*fsm.Backend
-	spread   bool // the backends are on several nodes
+	byID     map[backendID]*fsm.Backend // nil in a small pool
+	spread   bool                       // the backends are on several nodes
 	turn     *atomic.Uint64
 	fallback *atomic.Uint64 // the turn among the backends that are not ready
 	sticky   *stickiness    // only of a sticky route
@@ -85,16 +85,37 @@ type backendID struct {
 
 func idOf(b *fsm.Backend) backendID { return backendID{b.Key, b.Inc.Token()} }
 
+// maxUnindexed is the size of the largest pool that is searched. Most pools are small, and every change of a route
+// rebuilds them all.
+const maxUnindexed = 8
+
 func newPool(backends []fsm.Backend, q streamRequest, a *account) *pool {
-	p := &pool{backends: backends, request: q, account: a, byID: map[backendID]*fsm.Backend{}}
-	p.turn, p.fallback = new(atomic.Uint64), new(atomic.Uint64)
+	p := &pool{backends: backends, request: q, account: a, turn: new(atomic.Uint64), fallback: new(atomic.Uint64)}
 	p.fallback.Store(uint64(rand.Uint32()))
 	p.turn.Store(uint64(rand.Uint32()))
 	for i := range backends {
-		b := &backends[i]
-		p.byID[idOf(b)], p.spread = b, p.spread || b.Node != backends[0].Node
+		p.spread = p.spread || backends[i].Node != backends[0].Node
+	}
+	if len(backends) > maxUnindexed {
+		p.byID = make(map[backendID]*fsm.Backend, len(backends))
+		for i := range backends {
+			p.byID[idOf(&backends[i])] = &backends[i]
+		}
 	}
 	return p
+}
+
+// backend returns the backend with an ID, or nil.
+func (p *pool) backend(id backendID) *fsm.Backend {
+	if p.byID != nil {
+		return p.byID[id]
+	}
+	for i := range slices.Backward(p.backends) { // the last one wins, as in the index
+		if b := &p.backends[i]; idOf(b) == id {
+			return b
+		}
+	}
+	return nil
 }
 
 // forWebSocket returns a copy of the pool whose connections are marked as WebSockets.

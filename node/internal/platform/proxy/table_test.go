@@ -76,3 +76,25 @@ func TestDestinationAdmitsOnlyPublishedBackends(t *testing.T) {
 		}
 	}
 }
+
+func TestConnectionsAreKeptOnlyForCurrentReplicas(t *testing.T) {
+	for _, size := range []int{1, maxUnindexed + 1} {
+		var backends []fsm.Backend
+		for i := range size {
+			backends = append(backends, backendOn("n1", sup.ChildID(rune('a'+i)), true))
+		}
+		table := newTable(&Config{Node: "n2", Services: fsm.Services{Routes: []fsm.Route{
+			{Host: "a.test", Path: "/", Nodes: []sup.NodeName{"n2"}, Backends: backends},
+			{Host: "elsewhere.test", Path: "/", Nodes: []sup.NodeName{"n1"}, Backends: backends},
+		}}}, func(Listener) *account { return nil })
+		last := idOf(&backends[size-1])
+		for replica, want := range map[routeReplica]bool{
+			{"a.test/", last, 0}: true, {"a.test/", last, 81}: false, {"a.test/", backendID{last.Key, 1}, 0}: false,
+			{"elsewhere.test/", last, 0}: false, {"removed.test/", last, 0}: false,
+		} {
+			if got := table.servesReplica(replica); got != want {
+				t.Errorf("with %d replicas, servesReplica(%v) = %t, want %t", size, replica, got, want)
+			}
+		}
+	}
+}
