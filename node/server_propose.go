@@ -24,6 +24,8 @@ func (s *server) View(read func(*fsm.State))  { s.replica.FSM.View(read) }
 func (s *server) VoterIDs() []raft.ServerID   { return s.replica.VoterIDs() }
 func (s *server) OtherVoters() []peers.Server { return s.election.OtherVoters() }
 
+func (s *server) ViewServices(read func(*fsm.State, fsm.Services)) { s.source.ViewServices(read) }
+
 func (s *server) Transfer(ctx context.Context, to sup.NodeName) error {
 	return s.election.Transfer(ctx, to)
 }

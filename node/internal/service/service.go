@@ -105,6 +105,8 @@ type Server interface {
 	// View reads the local replica, which is current only on the leader; other nodes act on Host.View.
 	// read must not block.
 	View(read func(*fsm.State))
+	// ViewServices is like View, and adds the state's services without visiting every app. read must not modify them.
+	ViewServices(read func(*fsm.State, fsm.Services))
 	IsLeader() bool
 	VoterIDs() []raft.ServerID
 	OtherVoters() []peers.Server

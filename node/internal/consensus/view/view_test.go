@@ -334,3 +334,26 @@ func TestWarningOfFailedSaveEndsAfterTheChangeIsUndone(t *testing.T) {
 		wantProblems(0)
 	})
 }
+
+func TestViewServicesHidesNoChangeFromTheView(t *testing.T) {
+	s := newSource(New(View{}), nil)
+	state := s.replica.(*fakeReplica).State
+	apply := func(cmd fsm.Command) { state.Apply(state.Index()+1, fsm.Entry{Commands: []fsm.Command{cmd}}) }
+	apply(fsm.Command{Register: &fsm.Register{
+		Node: "n1", ID: "1", Addr: "n1:1", Level: format.Version, Behaviors: []string{sup.ExecBehavior},
+	}})
+	for i, name := range []sup.Name{"shop", "blog"} {
+		var spec sup.Spec
+		manifest := fmt.Sprintf(`{"name": %q, "children": [{"id": "web", "command": "/web", "route": "%[1]s.test"}]}`, name)
+		if err := json.Unmarshal([]byte(manifest), &spec); err != nil {
+			t.Fatal(err)
+		}
+		spec, _ = spec.Prepared() // the count of the routes would reveal an error
+		apply(fsm.Command{Request: &fsm.Request{Key: string(name)}, StartSupervisor: &fsm.StartSupervisor{Spec: spec}})
+		var read int
+		s.ViewServices(func(_ *fsm.State, services fsm.Services) { read = len(services.Routes) })
+		if viewed := len(s.compute().Services.Content.Routes); read != i+1 || viewed != i+1 {
+			t.Errorf("after the start of %s, ViewServices has %d routes and the view %d, want %d", name, read, viewed, i+1)
+		}
+	}
+}

@@ -54,7 +54,7 @@ func queryFor(cmd *fsm.Command) (q rulesQuery) {
 	return q
 }
 
-// mayAddRules spares most commands the computation of a table, which visits every supervisor.
+// mayAddRules spares most commands the search of the routes.
 func mayAddRules(cmd *fsm.Command) bool {
 	var spec *sup.Spec
 	if cmd.ApplyManifest != nil {
@@ -124,7 +124,7 @@ func (r *Router) awaitRules(ctx context.Context, server service.Server, q rulesQ
 	ctx, cancel := context.WithTimeout(ctx, r.peers.Port.Timeout(confirmTimeout))
 	defer cancel()
 	var now fsm.Services
-	server.View(func(state *fsm.State) { now = state.Services() })
+	server.ViewServices(func(_ *fsm.State, services fsm.Services) { now = services })
 	pending := map[sup.NodeName]bool{}
 	for _, route := range slices.Concat(q.routes(before), q.routes(&now)) {
 		for _, node := range route.Nodes {
@@ -153,7 +153,7 @@ func (r *Router) awaitRules(ctx context.Context, server service.Server, q rulesQ
 		if !slices.Contains(confirmed, false) || !poll.Sleep(ctx, confirmPause) {
 			break
 		}
-		server.View(func(state *fsm.State) { now = state.Services() })
+		server.ViewServices(func(_ *fsm.State, services fsm.Services) { now = services })
 	}
 	maps.DeleteFunc(pending, func(name sup.NodeName, isPending bool) bool {
 		return !isPending || !slices.ContainsFunc(now.Nodes, func(n fsm.ServiceNode) bool { return n.Name == name })

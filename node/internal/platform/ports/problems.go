@@ -10,16 +10,22 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// idleListeners finds the routes and ports whose children are neither running nor about to. An unready
+func (p *Publisher) idleListeners(context.Context) (found []service.Problem) {
+	if s := p.host.Server(); s != nil && s.IsLeader() {
+		s.ViewServices(func(state *fsm.State, services fsm.Services) { found = findIdleListeners(state, services) })
+	}
+	return found
+}
+
+// findIdleListeners finds the routes and ports whose children are neither running nor about to. An unready
 // child is a backend of last resort, and an outage.
-func idleListeners(state *fsm.State) (found []service.Problem) {
+func findIdleListeners(state *fsm.State, services fsm.Services) (found []service.Problem) {
 	check := func(what string, owner sup.Key, backends []fsm.Backend) {
 		if len(backends) == 0 && state.Busy(owner.Supervisor) == 0 {
 			found = append(found, service.WorkloadProblem(owner.Supervisor,
 				"%s has no backend; start %s or scale it up", what, owner).About(what))
 		}
 	}
-	services := state.Services()
 	for _, r := range services.Routes {
 		if !r.InMaintenance() { // its visitors get the notice either way
 			check("route "+r.Name(), r.Owner, r.Replicas())
