@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/bench/nomad"
+	"github.com/supnode/supnode/bench/subprocess"
 	"github.com/supnode/supnode/test/jepsen-lite/proc"
-	"golang.org/x/sys/unix"
 )
 
 const (
@@ -262,9 +262,7 @@ func procField(pid int, file, name string) (float64, error) {
 	return strconv.ParseFloat(words[i+1], 64)
 }
 
-// cpuSeconds reads the CPU-time clock of a process, as clock_getcpuclockid(3) would name it.
 func cpuSeconds(pid int) (float64, error) {
-	var t unix.Timespec
-	err := unix.ClockGettime(int32(^pid<<3|2), &t)
-	return time.Duration(t.Nano()).Seconds(), os.NewSyscallError("clock_gettime", err)
+	used, err := subprocess.CPUTime(pid)
+	return used.Seconds(), err
 }

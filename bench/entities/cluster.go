@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -59,7 +60,7 @@ func (c *cluster) start(ctx context.Context, dir string) (err error) {
 	}
 	for i, s := range servers {
 		config, _ := json.Marshal(serverConfig{s, servers, filepath.Join(dir, string(s.Name)), admins[i]}) // it has only text
-		d, err := subprocess.Start[result]("", &c.watchers, nil, "-"+serverFlag, string(config))
+		d, err := subprocess.Start[result]("", &c.watchers, nil, "-profiles", profiles, "-"+serverFlag, string(config))
 		if err != nil {
 			return err
 		}
@@ -135,6 +136,22 @@ func (c *cluster) checkTotal(ctx context.Context) error {
 		err = fmt.Errorf("the counters add up to %d after %d acknowledged increments", total, c.acknowledged)
 	}
 	return err
+}
+
+func (c *cluster) startProfiles(ctx context.Context) error {
+	for _, d := range c.servers {
+		if r, err := ask(ctx, d, load{}); err != nil || r.Error != "" {
+			return cmp.Or(err, errors.New(r.Error))
+		}
+	}
+	return startProfile("client")
+}
+
+func (c *cluster) pids() (pids []int) {
+	for _, d := range c.servers {
+		pids = append(pids, d.Cmd.Process.Pid)
+	}
+	return pids
 }
 
 func (c *cluster) close() {

@@ -36,7 +36,8 @@ func (c *etcdCluster) start(ctx context.Context, dir string) (err error) {
 	}
 	for i := range peers {
 		name, peer, client := fmt.Sprint("e", i), "http://"+peers[i], "http://"+clients[i]
-		member := exec.Command("etcd", "--name", name, "--data-dir", filepath.Join(dir, name), "--log-level", "fatal",
+		member := exec.Command("etcd", "--name", name, "--data-dir", filepath.Join(dir, name),
+			"--logger", "zap", "--log-outputs", "stderr", "--log-level", "fatal",
 			"--initial-cluster", strings.Join(initial, ","), "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
 			"--listen-client-urls", client, "--advertise-client-urls", client)
 		member.Stderr = os.Stderr
@@ -53,6 +54,14 @@ func (c *etcdCluster) start(ctx context.Context, dir string) (err error) {
 }
 
 func (c *etcdCluster) run(ctx context.Context, l load) (result, error) { return ask(ctx, c.client, l) }
+
+func (c *etcdCluster) pids() []int {
+	pids := []int{c.client.Cmd.Process.Pid}
+	for _, member := range c.members {
+		pids = append(pids, member.Process.Pid)
+	}
+	return pids
+}
 
 func (c *etcdCluster) close() {
 	if c.client != nil {

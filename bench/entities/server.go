@@ -46,6 +46,7 @@ type serverConfig struct {
 }
 
 // serve runs a server. It writes a result with the leader when it is ready, and then answers the loads on stdin.
+// An empty load starts its profile.
 func serve(ctx context.Context, config string) error {
 	var c serverConfig
 	if err := json.Unmarshal([]byte(config), &c); err != nil {
@@ -82,6 +83,10 @@ func serve(ctx context.Context, config string) error {
 		} else if err != nil {
 			return err
 		}
+		if l == (load{}) {
+			r.Error = errorText(startProfile(string(c.Self.Name)))
+			continue
+		}
 		r = increment(ctx, n, l)
 	}
 }
@@ -108,9 +113,12 @@ func increment(ctx context.Context, from supervisor.Cluster, l load) result {
 		})
 	}
 	callers.Wait()
-	r := result{Increments: int(done.Load()), Took: time.Since(began)}
-	if err := cmp.Or(errs...); err != nil {
-		r.Error = err.Error()
+	return result{Increments: int(done.Load()), Took: time.Since(began), Error: errorText(cmp.Or(errs...))}
+}
+
+func errorText(err error) string {
+	if err == nil {
+		return ""
 	}
-	return r
+	return err.Error()
 }
