@@ -81,7 +81,7 @@ func (b *bench) experiments() []experiment {
 		{"messages", "remote messages", 8, true, b.withActors(0, (*a).remoteMessages)},
 		{"bulk", "bulk operations", 5, true, b.bulk(0, bulkAllCores)},
 		{"bulk", "bulk operations on half of the cores", 1, false, b.bulk(half, bulkHalfCores)},
-		{"checkpoints", "checkpoints", 1, false, b.withActors(0, (*a).checkpoints)},
+		{"checkpoints", "checkpoints", 1, true, b.withActors(0, (*a).checkpoints)},
 		{"commands", "command failover", 2, true, b.withCommands("loopback", (*c).startChildren, (*c).fastFailovers)},
 		{"commands", "command failover by lease", 1, false, b.withCommands("off", (*c).leaseFailovers)},
 		{"nomad nomad-start", "first starts, Nomad", 5, false, b.measureNomad(startOnly)},
