@@ -4,47 +4,45 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/node/internal/consensus/election"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// handleCheckpoints proposes checkpoints concurrently so that they share log entries.
+// handleCheckpoints proposes checkpoints together so that they share log entries.
 func (s *server) handleCheckpoints(ctx context.Context, all []fsm.Checkpoint) ([]*sup.Problem, error) {
 	lead := s.election.Leadership()
 	if lead == nil {
 		return nil, s.node.router.NotLeader()
 	}
-	refused, errs := make([]*sup.Problem, len(all)), make([]error, len(all))
-	var wg sync.WaitGroup
+	refused, commands := make([]*sup.Problem, len(all)), make([]fsm.Command, 0, len(all))
 	for i := range all {
-		wg.Go(func() { refused[i], errs[i] = s.proposeCheckpoint(ctx, lead, &all[i]) })
-	}
-	wg.Wait()
-	for _, err := range errs {
-		if err != nil { // lost leadership or canceled; retrying the whole batch is safe
+		cmd := fsm.Command{Checkpoint: &all[i]}
+		if err := s.CheckVersion(cmd); err == nil {
+			commands = append(commands, cmd)
+		} else if !errors.As(err, &refused[i]) { // a problem leaves the rest of the batch unaffected
 			return nil, err
+		}
+	}
+	results, err := lead.Driver.AskAll(ctx, commands)
+	if err != nil { // lost leadership or canceled; retrying the whole batch is safe
+		return nil, unknownIfOver(err)
+	}
+	for i := range all {
+		if refused[i] == nil {
+			refused[i], results = checkpointProblem(all[i].Key, results[0]), results[1:]
 		}
 	}
 	return refused, nil
 }
 
-func (s *server) proposeCheckpoint(ctx context.Context, lead *election.Leadership, c *fsm.Checkpoint) (*sup.Problem, error) {
-	cmd := fsm.Command{Checkpoint: c}
-	if err := s.CheckVersion(cmd); err != nil {
-		if p, ok := errors.AsType[*sup.Problem](err); ok {
-			return p, nil // the rest of the batch is unaffected
-		}
-		return nil, err
+// checkpointProblem returns the reason why a checkpoint was not saved, or nil.
+func checkpointProblem(k sup.Key, r fsm.Result) *sup.Problem {
+	if r.Status == fsm.Stale {
+		return &sup.Problem{Code: sup.CodeStale, Supervisor: k.Supervisor, Child: k.Child,
+			Detail: fmt.Sprintf("another incarnation of %s is running or has saved a newer checkpoint", k)}
 	}
-	r, err := lead.Driver.Ask(ctx, cmd)
-	if err == nil && r.Status == fsm.Stale {
-		return &sup.Problem{Code: sup.CodeStale, Supervisor: c.Key.Supervisor, Child: c.Key.Child,
-			Detail: fmt.Sprintf("another incarnation of %s is running or has saved a newer checkpoint", c.Key)}, nil
-	}
-	return r.Problem, unknownIfOver(err)
+	return r.Problem
 }
 
 func (s *server) handleDelivered(ctx context.Context, d fsm.Delivered) (r deliveredReply, err error) {

@@ -53,6 +53,38 @@ func (d *Driver) ask(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	return roundTrip(ctx, d, input{ev: Asked{ID: d.lastID.Add(1), Command: c}, result: reply}, reply)
 }
 
+// AskAll is like Ask for several small commands. It wakes the loop once, so that they can share an entry. After an
+// error, the outcome of each is unknown.
+func (d *Driver) AskAll(ctx context.Context, commands []fsm.Command) ([]fsm.Result, error) {
+	replies := make([]chan fsm.Result, len(commands))
+	for i := range commands {
+		replies[i] = make(chan fsm.Result, 1)
+		in := input{ev: Asked{ID: d.lastID.Add(1), Command: commands[i]}, result: replies[i]}
+		select {
+		case d.inputs <- in:
+			continue
+		default:
+			signal(d.wake) // the queue may be full of inputs for which it was not woken
+		}
+		select {
+		case d.inputs <- in:
+		case <-d.termCtx.Done():
+			return nil, ErrOver
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	signal(d.wake)
+	results := make([]fsm.Result, len(commands))
+	for i, reply := range replies {
+		var err error
+		if results[i], err = awaitReply(ctx, d, reply); err != nil {
+			return nil, err
+		}
+	}
+	return results, nil
+}
+
 // ReadIndex returns the index up to which a state must be applied to answer a read that begins now
 // (R1). The error is ErrOver, the context's error, or a *supervisor.Problem when too many reads
 // wait.
@@ -84,6 +116,10 @@ func roundTrip[T any](ctx context.Context, d *Driver, in input, reply <-chan T) 
 	case <-ctx.Done():
 		return answer, ctx.Err()
 	}
+	return awaitReply(ctx, d, reply)
+}
+
+func awaitReply[T any](ctx context.Context, d *Driver, reply <-chan T) (answer T, err error) {
 	select {
 	case answer = <-reply:
 		return answer, nil

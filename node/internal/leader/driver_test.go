@@ -62,6 +62,30 @@ func TestDriverLeadsAgentsAndAnswers(t *testing.T) {
 	})
 }
 
+func TestDriverAnswersEachOfSeveralCommands(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := begin(t, 2*time.Millisecond, "n1")
+		time.Sleep(time.Second) // virtual time: lets the node register
+		commands := []fsm.Command{request("k1", start("a", nil, "x")), {Checkpoint: &fsm.Checkpoint{Key: key("missing", "x")}}}
+		for range maxInputs { // more than the queue holds
+			commands = append(commands, commands[1])
+		}
+		results, err := r.AskAll(t.Context(), commands)
+		if err != nil || len(results) != len(commands) {
+			t.Fatalf("AskAll returned %d results and %v, want %d", len(results), err, len(commands))
+		}
+		if first, last := results[0].Status, results[len(results)-1].Status; first != fsm.Pending || last != fsm.Refused {
+			t.Errorf("the first result is %v and the last %v, want %v and %v", first, last, fsm.Pending, fsm.Refused)
+		}
+		if err := r.over(); err != nil {
+			t.Errorf("ended with %v", err)
+		}
+		if _, err := r.AskAll(t.Context(), commands[:2]); !errors.Is(err, ErrOver) {
+			t.Errorf("after the term, AskAll returned %v, want ErrOver", err)
+		}
+	})
+}
+
 func TestDriverMovesChildrenOfNodeThatRefuses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond, "n1", "n3")

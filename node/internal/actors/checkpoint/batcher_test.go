@@ -4,11 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/lifetime"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -69,5 +74,38 @@ func TestCheckpointsAreBatched(t *testing.T) {
 			t.Errorf("%d sent after %s; want the rest, after %s", b, time.Since(began), maxDelay)
 		}
 		cancel()
+	})
+}
+
+func TestOverlappingWritesShareCommitsWithoutDelay(t *testing.T) {
+	const writers, roundTrip = 40, 5 * time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		var commits atomic.Int32
+		var committed sync.Map
+		b := New(lifetime.New("n1", hclog.NewNullLogger()), func(_ context.Context, all []fsm.Checkpoint) []error {
+			commits.Add(1)
+			time.Sleep(roundTrip)
+			for _, c := range all {
+				committed.Store(c.Key, true)
+			}
+			return make([]error, len(all))
+		})
+		go b.Run(t.Context())
+		var saves sync.WaitGroup
+		began := time.Now()
+		for i := range writers {
+			saves.Go(func() {
+				err := b.Save(t.Context(), fsm.Checkpoint{Key: childKey(i), Inc: sup.Incarnation{Gen: 1, Index: 1}})
+				if _, ok := committed.Load(childKey(i)); err != nil || !ok {
+					t.Errorf("Save(%s) = %v, and its commit has ended: %t; want nil after the commit", childKey(i), err, ok)
+				}
+			})
+			synctest.Wait()
+		}
+		saves.Wait()
+		// One write goes alone, the next ones take the free slots, and all others share the batch after those.
+		if got, took := commits.Load(), time.Since(began); got != maxCommits+2 || took != 2*roundTrip {
+			t.Errorf("%d writes took %d commits and %s, want %d and %s", writers, got, took, maxCommits+2, 2*roundTrip)
+		}
 	})
 }
