@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/netip"
 
+	"github.com/supnode/supnode/internal/api/httpserver"
 	"github.com/supnode/supnode/internal/host/localpeer"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -61,5 +62,6 @@ func (g *gate) checkSender(r *http.Request) error {
 	case err != nil:
 		return fmt.Errorf("the client's address %.80q is unknown", r.RemoteAddr)
 	}
-	return localpeer.CheckClient(local, net.TCPAddrFromAddrPort(remote), g.guests...)
+	// The owner of a socket stays the same, and asking the kernel takes four system calls.
+	return httpserver.CheckOnce(r, func() error { return localpeer.CheckClient(local, net.TCPAddrFromAddrPort(remote), g.guests...) })
 }

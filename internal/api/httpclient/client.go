@@ -31,8 +31,8 @@ import (
 const (
 	dialTimeout    = 3 * time.Second
 	healthInterval = 3 * time.Second // interval and timeout of health checks during a slow request
-	maxIdleConns   = 64
-	maxAnswer      = 256 << 20 // bytes
+	maxIdleConns   = 1024            // as many as a node serves at once, or their callers would connect for each request
+	maxAnswer      = 256 << 20       // bytes
 )
 
 // DefaultAddr is the default admin address of a local node.

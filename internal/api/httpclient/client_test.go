@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -240,5 +243,43 @@ func TestCallIsNotRepeated(t *testing.T) {
 	}
 	if ans, err := call(broken.URL); err == nil || <-keys != "" || len(keys) > 0 {
 		t.Errorf("one node: %s %v", ans.Body, err)
+	}
+}
+
+func TestConcurrentCallersKeepTheirConnections(t *testing.T) {
+	t.Parallel()
+	const callers = 100
+	var connections atomic.Int32
+	var arrived sync.WaitGroup
+	s := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		arrived.Done()
+		arrived.Wait()
+	}))
+	s.Config.ConnContext = func(ctx context.Context, _ net.Conn) context.Context {
+		connections.Add(1)
+		return ctx
+	}
+	s.Start()
+	defer s.Close()
+	c, err := New([]string{s.URL}, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	c.healthInterval = time.Hour // a check would be a further request
+	for range 2 {
+		var round sync.WaitGroup
+		arrived.Add(callers)
+		for range callers {
+			round.Go(func() {
+				if _, err := c.Do(t.Context(), Request{Method: http.MethodPost, Path: []string{"call"}}); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		round.Wait()
+	}
+	if got := connections.Load(); got != callers {
+		t.Errorf("two rounds of %d callers opened %d connections, want %d", callers, got, callers)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -79,12 +80,32 @@ type connKey struct{}
 
 // with makes a connection's state available through its requests' contexts.
 func (c *connLimiter) with(ctx context.Context, conn net.Conn) context.Context {
-	return context.WithValue(ctx, connKey{}, conn)
+	return context.WithValue(ctx, connKey{}, &connection{Conn: conn})
+}
+
+// connection is the value of connKey.
+type connection struct {
+	net.Conn
+	passed atomic.Bool // see CheckOnce
+}
+
+// CheckOnce runs a check of a request's connection, unless an earlier request on it has passed. All callers must give the
+// same check. For a request of another server than a Server, it always runs.
+func CheckOnce(r *http.Request, check func() error) error {
+	conn, known := r.Context().Value(connKey{}).(*connection)
+	if known && conn.passed.Load() {
+		return nil
+	}
+	err := check()
+	if known && err == nil {
+		conn.passed.Store(true)
+	}
+	return err
 }
 
 // serve marks the connection as active until the returned function is called.
 func (c *connLimiter) serve(r *http.Request) (served func()) {
-	conn, _ := r.Context().Value(connKey{}).(net.Conn)
+	conn := r.Context().Value(connKey{}).(*connection).Conn
 	note := func(served bool) {
 		c.mu.Lock()
 		defer c.mu.Unlock()

@@ -1,6 +1,8 @@
 package httpserver
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -59,4 +61,23 @@ func TestIdleConnectionsDoNotBlockClients(t *testing.T) {
 		defer present.mu.Unlock()
 		return len(present.conns) <= 4
 	})
+}
+
+func TestCheckOnceRemembersOnlyASuccessOfTheSameConnection(t *testing.T) {
+	limiter, refused := newConnLimiter(2), errors.New("refused")
+	requestOn := func(ctx context.Context) *http.Request {
+		return httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil)
+	}
+	first, second, foreign := limiter.with(t.Context(), nil), limiter.with(t.Context(), nil), t.Context()
+	for i, step := range []struct {
+		conn        context.Context
+		check, want error
+	}{
+		{first, refused, refused}, {first, refused, refused}, {first, nil, nil}, {first, refused, nil},
+		{second, refused, refused}, {foreign, nil, nil}, {foreign, refused, refused},
+	} {
+		if got := CheckOnce(requestOn(step.conn), func() error { return step.check }); got != step.want {
+			t.Errorf("step %d: CheckOnce = %v, want %v", i, got, step.want)
+		}
+	}
 }
