@@ -43,6 +43,9 @@ type user struct {
 // repairTime is how long a user waits for a command before they bring back a lost host.
 const repairTime = 10 * time.Minute
 
+// maxOverdueStarts is more than the children of four applies.
+const maxOverdueStarts = 72
+
 // play returns the first harm in a story, or nil.
 func play(s story, log func(string, ...any)) (h *harm, entries uint64) {
 	u := &user{cluster: newCluster(), revisions: map[uint64]file{}, stopped: map[sup.Key]bool{}, log: log}
@@ -82,6 +85,12 @@ func (u *user) awaitRest() {
 		u.repair()
 	}
 	u.run(u.now+6*time.Hour, isDone)
+	// A group gives each of its children an hour in turn. That is slow, but the user is told, and it ends.
+	for i := 0; i < maxOverdueStarts && !isDone(); i++ {
+		if u.run(u.now+3*time.Minute, u.isToldOfDelay); u.isToldOfDelay() {
+			u.run(u.now+time.Hour, isDone)
+		}
+	}
 	if len(u.pending) > 0 {
 		u.report(resultIsTrue, u.pending[0].verb+" never ends")
 	}
