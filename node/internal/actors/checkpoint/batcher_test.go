@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/lifetime"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -106,6 +107,26 @@ func TestOverlappingWritesShareCommitsWithoutDelay(t *testing.T) {
 		// One write goes alone, the next ones take the free slots, and all others share the batch after those.
 		if got, took := commits.Load(), time.Since(began); got != maxCommits+2 || took != 2*roundTrip {
 			t.Errorf("%d writes took %d commits and %s, want %d and %s", writers, got, took, maxCommits+2, 2*roundTrip)
+		}
+	})
+}
+
+func TestSlowLeaderGetsFewerBatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var commits atomic.Int32
+		b := New(nil, func(ctx context.Context, all []fsm.Checkpoint) []error {
+			commits.Add(1)
+			poll.Sleep(ctx, maxDelay)
+			return make([]error, len(all))
+		})
+		go b.Run(t.Context())
+		const periods, writesPerPeriod = 20, 7
+		for range periods * writesPerPeriod {
+			b.waiting <- write{done: make(chan error, 1)}
+			time.Sleep(maxDelay / writesPerPeriod)
+		}
+		if got := commits.Load(); got > periods/2 {
+			t.Errorf("got %d commits in %d delays, want at most %d, because each takes a delay too", got, periods, periods/2)
 		}
 	})
 }
