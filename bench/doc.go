@@ -44,8 +44,8 @@
 //     nodes restart".
 //   - apps: The CPU time of the CLI and all nodes for each command that concerns one app, as the mean of 20 runs
 //     and without the idle load. The cluster has 3 apps, and then 300 with 3,000 commands and 1,000 secrets.
-//     Each app has a route to busybox httpd, which must be installed. Deploys are closest to the target,
-//     because admission still visits all routes, and each node hashes and indexes them after every change.
+//     Each app has a route to busybox httpd, which must be installed. A deploy still costs more among
+//     many apps, because each node hashes and indexes all routes after every change.
 //   - short-lease: The first lease_ttl from 500 ms up that loses no lease under load, described below.
 //   - servers: The servers under load. servers-250, servers-500, servers-1000 and servers-2000 select
 //     one size, and servers-n takes it from -agents.
@@ -158,6 +158,11 @@
 //     0.3 round trips of a channel. It reads the clock once for its deadline and twice for the lease.
 //   - Remote calls with 64 callers, against protoactor-go: Each message is encoded, decoded and passed
 //     through a mailbox, on the two cores that both nodes share.
+//   - Entities in a node, against etcd: A commit waits for two syncs of bbolt on the leader, and then for
+//     two on a follower. etcd syncs once, on all members at the same time. 64 callers are too few to
+//     share that cost.
+//   - Entities through a client: Each call is an HTTP/1.1 request, which takes more than half of the
+//     CPU time, with a flat profile. etcd's callers share one connection.
 //
 // # Other benchmarks
 //

@@ -2,6 +2,10 @@
 // processes in TCP mode, compares routes with nginx and Caddy, and checks the limits of both. The stage
 // rules measures a route with a password, and one that compresses. The
 // arguments select stages. See bench/README.md.
+//
+// In the stage routes, the clients share the cores with the proxies, and send one request after another. All proxies
+// reuse connections, set X-Forwarded-* and have the same ECDSA certificate. The route and Caddy write their default
+// access logs to files, and nginx writes none.
 package main
 
 import (
