@@ -54,6 +54,7 @@ var numbers = regexp.MustCompile(`[0-9][0-9ms]*`)
 func TestStoriesThatOnceDidHarm(t *testing.T) {
 	seeds := []uint64{
 		404721, 406367, 408656, 419856, 429231, 440486, 442469, 444911, 501093, 543191, 548016, 639005, 646871, 648224,
+		738039,
 	}
 	for _, seed := range seeds {
 		if h, _ := play(drawStory(seed), silent); h != nil {
