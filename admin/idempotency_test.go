@@ -2,13 +2,16 @@ package admin
 
 import (
 	"cmp"
+	"errors"
 	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
 )
 
@@ -100,11 +103,19 @@ func TestRepeatedWriteReturnsFirstOutcome(t *testing.T) {
 		}
 		f.must(http.StatusOK, http.MethodPost, "/v1/supervisors/x/resume", "", keyHeader+": resume")
 	}
-	transfer := func() any {
-		return f.must(http.StatusOK, http.MethodPost, "/v1/raft/transfer-leadership", "", keyHeader+": transfer")["leader"]
+	transfer := func() *httptest.ResponseRecorder {
+		return f.ask(http.MethodPost, "/v1/raft/transfer-leadership", "", keyHeader+": transfer")
 	}
-	if first, second := transfer(), transfer(); first != second {
-		t.Errorf("leadership moved twice: to %s, then to %s", first, second)
+	var first string
+	await.Nil(t, "a follower that has the whole log", func() error {
+		w := transfer()
+		if first = w.Body.String(); w.Code != http.StatusOK {
+			return errors.New(first)
+		}
+		return nil
+	})
+	if second := transfer().Body.String(); first != second {
+		t.Errorf("the transfer returned %s, and its repetition %s", first, second)
 	}
 	for range 2 { // n1 serves this API, and removes itself
 		f.must(http.StatusNoContent, http.MethodDelete, "/v1/servers/n1", "", keyHeader+": remove")

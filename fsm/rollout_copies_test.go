@@ -135,7 +135,8 @@ func TestLastProvenCopyKeepsServing(t *testing.T) {
 			"deploy 1 | finish | ended app/web@n1 error | finish | advance 1m | finish | = web.1=a web.2=a | rollout failed"},
 		"a set becomes per_node on one node": {
 			[]string{site("web", "a", twice), site("web", "b", "'per_node': true")},
-			"down n2 | down n3 | finish | advance 1m | finish | advance 1m | forget n2 | forget n3 | deploy 1 | finish | = web.1=a:stopped web.2=a web@n1=b | " + settles + "= web@n1=b"},
+			"down n2 | down n3 | finish | advance 1m | finish | advance 1m | forget n2 | forget n3 | " +
+				"deploy 1 | finish | = web.1=a:stopped web.2=a web@n1=b | " + settles + "= web@n1=b"},
 		"a set moves into a supervisor": {[]string{site("web", "a", twice), inSub(site("web", "b", twice))},
 			"deploy 1 | finish | = sub/web.1=b sub/web.2=b web.2=a | " + settles + "= sub/web.1=b sub/web.2=b | rollout succeeded"},
 		"a set leaves its supervisor": {[]string{inSub(site("web", "a", twice)), site("web", "b", twice)},
@@ -154,7 +155,8 @@ func TestLastProvenCopyKeepsServing(t *testing.T) {
 			"deploy 1 | finish | advance 10s | cancel | finish | ended app/web.1 error | advance 2s | finish | scale web 1 | finish | " +
 				"= web.1=b web.2=a | advance 10s | finish | = web.1=b"},
 		"a scale replaces the replicas that a failed rename has left": {
-			[]string{site("web", "a", "'count': 4", "'update': {'max_parallel': 3}"), site("www", "b", "'count': 4", "'update': {'max_parallel': 3}")},
+			[]string{site("web", "a", "'count': 4", "'update': {'max_parallel': 3}"),
+				site("www", "b", "'count': 4", "'update': {'max_parallel': 3}")},
 			"deploy 1 | finish | ended app/www.3 error | finish | ended app/www.1 error | ended app/www.2 error | scale web 2 | " +
 				settles + "rollout succeeded"},
 		"a queued bad release meets a reverted copy": {[]string{site("web", "a"), site("web", "b"), site("web", "b", twice)},
@@ -210,7 +212,8 @@ func TestFailedApplyStaysVisible(t *testing.T) {
 
 func TestLoopingGroupHoldsUpNothing(t *testing.T) {
 	group := func(program string) string {
-		return "{'id': 'sub', 'supervisor': {'strategy': 'rest_for_one', 'children': [" + plain("db", program) + "," + plain("web", program) + "]}}"
+		return "{'id': 'sub', 'supervisor': {'strategy': 'rest_for_one', 'children': [" +
+			plain("db", program) + "," + plain("web", program) + "]}}"
 	}
 	loops := strings.Repeat("until sub/web | ended app/sub/db error | ended app/sub/web shutdown | advance 1m | ", maxGroupRestarts)
 	playStories(t, map[string]story{
@@ -228,12 +231,15 @@ func TestScriptsBehindAShellAreDifferentPrograms(t *testing.T) {
 	stores := func(version string, idsAndScripts ...string) string {
 		var children []string
 		for pair := range slices.Chunk(idsAndScripts, 2) {
-			children = append(children, plain(pair[0], "sh", fmt.Sprintf("'args': ['-euo', 'pipefail', '-c', '%s', '%s'], 'volumes': ['%s']", pair[1], version, pair[0])))
+			id, script := pair[0], pair[1]
+			fields := fmt.Sprintf("'args': ['-euo', 'pipefail', '-c', '%s', '%s'], 'volumes': ['%s']", script, version, id)
+			children = append(children, plain(id, "sh", fields))
 		}
 		return strings.Join(children, ",")
 	}
 	update := func(script string, idsAndScripts ...string) story {
-		return story{[]string{stores("1", idsAndScripts...), stores("2", idsAndScripts...)}, "halt app/" + idsAndScripts[0] + " | finish | deploy 1 | finish | " + script}
+		return story{[]string{stores("1", idsAndScripts...), stores("2", idsAndScripts...)},
+			"halt app/" + idsAndScripts[0] + " | finish | deploy 1 | finish | " + script}
 	}
 	playStories(t, map[string]story{
 		"unrelated children":  update("rollout succeeded", "db", "pg", "cache", "redis", "queue", "mq"),

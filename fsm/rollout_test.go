@@ -124,7 +124,8 @@ func TestRolloutRules(t *testing.T) {
 			" | = v2 v2 v2 | advance 9s | rollout running | advance 1s | rollout succeeded"},
 		"S54 crash after the last turn": {routed, "deploy v2 | finish | advance 10s | finish | advance 9s | ended app/web.3 error" +
 			" | finish | = v2 v2 v1 | rollout failed | history 1"},
-		"S54 single routed child":            {routedAlone, "deploy v2 | finish | advance 5s | ended app/web error | finish | = v1 | rollout failed | mixed false"},
+		"S54 single routed child": {routedAlone, "deploy v2 | finish | advance 5s | ended app/web error" +
+			" | finish | = v1 | rollout failed | mixed false"},
 		"S54 monitored child exits normally": {routedAlone, "deploy v2 | finish | ended app/web normal | finish | = v1 | rollout failed"},
 		"S54 monitored restart":              {routedAlone, "roll | finish | advance 5s | ended app/web error | rollout failed"},
 		"S54 monitored subtree": {`{"id": "tier", "supervisor": {"children": [` + routedAlone + `]}}`,

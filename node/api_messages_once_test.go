@@ -40,7 +40,7 @@ func (c *lateClaims) Submit(ctx context.Context, e request.Envelope) (fsm.Outcom
 
 func (c *lateClaims) Record(ctx context.Context, d fsm.Delivered) (*fsm.Outcome, error) {
 	o, err := c.adapter.Record(ctx, d)
-	_, _ = c.adapter.Submit(ctx, c.last) // nobody waits for the answer any more
+	_, _ = c.adapter.Submit(ctx, c.last) // the caller has left, so the answer is dropped
 	return o, err
 }
 

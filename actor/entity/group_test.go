@@ -279,7 +279,8 @@ func TestNothingLeavesBeforeItsCommit(t *testing.T) {
 				err := <-result
 				unanswered, ok := errors.AsType[*actor.NoAnswerError](err)
 				unknown := outcome == "unknown"
-				if !ok || errors.As(err, new(*actor.HandlerError)) || errors.Is(err, actor.ErrOutcomeUnknown) != unknown || unanswered.Begun != unknown {
+				if !ok || errors.As(err, new(*actor.HandlerError)) ||
+					errors.Is(err, actor.ErrOutcomeUnknown) != unknown || unanswered.Begun != unknown {
 					t.Errorf("call %d of a commit that is %s ended with %v", i, outcome, err)
 				}
 			}

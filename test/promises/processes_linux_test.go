@@ -26,7 +26,9 @@ import (
 func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
 
 // readmeApp turns the app with which stories begin into that of the README.
-var readmeApp = []edit{{role: "db", what: "add"}, {role: "web", what: "count", n: 3}, {role: "web", what: "after"}, {role: "web", what: "probe"}}
+var readmeApp = []edit{
+	{role: "db", what: "add"}, {role: "web", what: "count", n: 3}, {role: "web", what: "after"}, {role: "web", what: "probe"},
+}
 
 // keepsSiteUp reports whether the first promise holds throughout a story, and whether it can share a cluster.
 func keepsSiteUp(s story) bool {

@@ -28,7 +28,7 @@ const maxDeliveries = 4096
 const recordRetry = 500 * time.Millisecond
 
 // claimGrace is how long a node awaits the answer to a claim whose client has left. If it released the claim at once,
-// the release could overtake it, and retries would then wait for a delivery that nobody makes.
+// the release could overtake it, and retries would then wait for a delivery that was abandoned.
 const claimGrace = 10 * time.Second
 
 // Service runs the deliveries of one node. A delivery continues if its client disconnects.

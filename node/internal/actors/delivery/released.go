@@ -7,7 +7,7 @@ const maxReleased = 4 * maxDeliveries
 
 // Released lets a leader remember the latest claims that were given up. A node repeats a claim whose answer is
 // overdue, so the first attempt may arrive after the release. If it were granted, retries would wait for a delivery
-// that nobody makes. The zero value is empty.
+// that was abandoned. The zero value is empty.
 type Released struct {
 	mu           sync.Mutex // guards what follows
 	newer, older map[uint64]bool

@@ -21,7 +21,12 @@ func TestReplyHasOnlyTheRoutesThatTheCallerLacks(t *testing.T) {
 		has     uint64
 		patches bool
 		want    int
-	}{"a current node": {newest - 1, true, 1}, "a slow node": {2, true, 1}, "a node far behind": {1, true, 3}, "an older release": {2, false, 3}} {
+	}{
+		"a current node":    {newest - 1, true, 1},
+		"a slow node":       {2, true, 1},
+		"a node far behind": {1, true, 3},
+		"an older release":  {2, false, 3},
+	} {
 		asked := version(c.has)
 		r := s.Serve(t.Context(), "n2", Request{Heads: asked.Heads(), Patches: c.patches})
 		if got := len(r.View.Services.Content.Routes); got != c.want {

@@ -26,7 +26,7 @@
 //
 // A request passes the ACME challenge, the redirects, allow, the maintenance notice and the password, in this order
 // (guard.go). Each replica comes with the rules of the table that lists it. If they are not those that the request has
-// passed, as after a wait for a replica, the request begins again. Open streams are judged anew by each table. A
+// passed, as after a wait for a replica, the request begins again. Each new table checks the open streams too. A
 // proxy that a restart in place has retired gets no tables, and ends all streams of a route whose guard has changed.
 //
 // The headers of a response are edited in this order: the route's own, those that keep a guarded response out of shared
