@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -145,6 +146,9 @@ func (b *bank) deposit(ctx context.Context, p *process) error {
 		b.deposits[d.ID].Acked, b.deposits[d.ID].Refused = err == nil, refused
 	}
 	b.mu.Unlock()
+	if err == nil {
+		b.expectStored(ctx, p.node.Load(), d)
+	}
 	if keyed && b.stays(p) && err == nil {
 		err = send(ctx, p) // gets the stored reply
 	}
@@ -160,6 +164,19 @@ func (b *bank) deposit(ctx context.Context, p *process) error {
 		}
 	}
 	return fmt.Errorf("%+v lacks its credit or its alarm", d)
+}
+
+// expectStored reads the checkpoint as soon as a deposit is acknowledged. The audit would notice an early reply only
+// if a fault came between that reply and its commit, which hundreds of schedules do not arrange.
+func (b *bank) expectStored(ctx context.Context, n *Node, d deposit) {
+	state, _, err := n.Checkpoint(ctx, accountRef(n, d.From))
+	if err != nil {
+		return
+	}
+	var stored account
+	if err := json.Unmarshal(state, &stored); err != nil || !slices.Contains(stored.Saved, d.ID) {
+		b.fail("%+v is acknowledged, but the stored state is %q", d, state)
+	}
 }
 
 // depositImpatiently makes deposits with a key and a short deadline, which keep the accounts running. The deadline
