@@ -174,7 +174,13 @@ func TestLastProvenCopyKeepsServing(t *testing.T) {
 
 func TestMovedChildNeverRunsTwice(t *testing.T) {
 	db, other := plain("db", "a"), plain("other", "o")
+	const actor = "{'id': 'w', 'behavior': 'go', 'args': [{'command': '/a'}], 'count': 1}"
+	const addActor = "servers n4 | deploy 1 | finish | advance 1m | "
 	playStories(t, map[string]story{
+		"the only replica of an actor enters a supervisor": {[]string{inSub(other), inSub(other) + "," + actor, inSub(other, actor)},
+			addActor + "deploy 2 | leader | = sub/other=o w.1=a:stopping | finish | = sub/other=o sub/w.1=a"},
+		"the only replica of an actor leaves a supervisor": {[]string{inSub(other), inSub(other, actor), actor + "," + inSub(other)},
+			addActor + "deploy 2 | leader | = sub/other=o sub/w.1=a:stopping | finish | = sub/other=o w.1=a"},
 		"into an existing supervisor": {[]string{inSub(other) + "," + db, inSub(other, db)},
 			"deploy 1 | leader | = db=a:stopping sub/other=o | finish | = sub/db=a sub/other=o"},
 		"out of a supervisor": {[]string{inSub(other, db), db + "," + inSub(other)},
@@ -186,6 +192,9 @@ func TestMovedChildNeverRunsTwice(t *testing.T) {
 			[]string{inSub(other, plain("cleanup", "a")),
 				plain("cache", "a") + ", {'id': 'sub', 'after': ['cache'], 'supervisor': {'children': [" + other + "]}}"},
 			"deploy 1 | finish | = cache=a sub/other=o | rollout succeeded"},
+		"a scheduled child takes over its program": {
+			[]string{inSub(other, db), plain("job", "a", "'schedule': {'cron': '@yearly'}") + "," + inSub(other)},
+			"deploy 1 | finish | = job=a:idle sub/other=o | rollout succeeded"},
 		"a set returns too": {[]string{inSub(other, plain("w", "a", twice)), plain("w", "b", twice) + "," + inSub(other)},
 			"deploy 1 | until w.1 | initfailed app/w.1 no | initfailed app/w.2 no | finish | = sub/other=o sub/w.1=a sub/w.2=a"},
 		"it returns if its successor fails": {[]string{inSub(other, db), db + "," + inSub(other)},

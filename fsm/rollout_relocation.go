@@ -50,7 +50,7 @@ func (s *State) findRelocations(sv *supervisor) (relocations []Relocation) {
 func (s *State) findRelocatedSets(sv *supervisor) (relocations []Relocation) {
 	n, next := sv.record.Name, sv.record.Op.Next
 	current, declared := s.currentWorkers(sv), manifestWorkers(n, next)
-	removed, added := setsMissingIn(current, declared), setsMissingIn(declared, current)
+	removed, added := unitsMissingIn(current, declared), unitsMissingIn(declared, current)
 	pairUnits(removed, added, func(u *unit) []string { return []string{string(u.id)} }, onlyMatch)
 	for _, old := range removed {
 		from := s.Child(old.first.key)
@@ -92,26 +92,6 @@ func (s *State) keepsCopy(c *Child) bool {
 	}
 	declared, parallel, _ := s.declaredCopies(serviceOf(c))
 	return declared > parallel
-}
-
-// setsMissingIn returns a unit for each set or single worker that others lacks, except for per-node sets.
-func setsMissingIn(workers, others []keyedSpec) (units []*unit) {
-	isInOthers, byKey := map[sup.Key]bool{}, map[sup.Key]*unit{}
-	for _, w := range others {
-		isInOthers[w.manifestKey()] = true
-	}
-	for _, w := range workers {
-		k := w.manifestKey()
-		if isInOthers[k] || w.spec.PerNode {
-			continue
-		}
-		if byKey[k] == nil {
-			byKey[k] = &unit{id: k.Child, first: w}
-			units = append(units, byKey[k])
-		}
-		byKey[k].children = append(byKey[k].children, w.key.Child)
-	}
-	return units
 }
 
 // hasArrived reports whether the successor of a relocation, or another replica of its set, exists.
@@ -170,17 +150,23 @@ func singleWorkers(workers []keyedSpec) []keyedSpec {
 	return slices.DeleteFunc(workers, func(w keyedSpec) bool { return copies[w.manifestKey()] > 1 || w.spec.PerNode })
 }
 
-// unitsMissingIn returns a unit for each of the workers that others lacks.
+// unitsMissingIn returns a unit for each set or single worker that others lacks, except for per-node sets.
 func unitsMissingIn(workers, others []keyedSpec) (units []*unit) {
-	isInOthers := map[sup.Key]bool{}
+	isInOthers, byKey := map[sup.Key]bool{}, map[sup.Key]*unit{}
 	for _, w := range others {
 		isInOthers[w.manifestKey()] = true
 	}
 	for _, w := range workers {
-		if !isInOthers[w.manifestKey()] {
-			u := addToUnit(&units, map[sup.ChildID]*unit{}, w.key.Supervisor, w.spec)
-			u.children = []sup.ChildID{w.key.Child}
+		k := w.manifestKey()
+		if isInOthers[k] || w.spec.PerNode {
+			continue
 		}
+		if byKey[k] == nil {
+			spec := *w.spec
+			spec.ID = w.key.Child // a shared spec has none
+			byKey[k] = addToUnit(&units, map[sup.ChildID]*unit{}, k.Supervisor, &spec)
+		}
+		byKey[k].children = append(byKey[k].children, w.key.Child)
 	}
 	return units
 }
