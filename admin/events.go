@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"net/http"
+	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
@@ -40,6 +41,10 @@ func (a *api) eventRoutes() {
 		Responses:   refuses(asking, sup.CodeEventsCompacted),
 	}, func(ctx context.Context, in *listEvents) (*read[eventList], error) {
 		q := backend.Query{Kind: backend.QueryEvents, Since: in.Since, Limit: in.Limit}
+		if !in.Follow { // a poll ends with the next event of any app
+			app, _, _ := strings.Cut(in.Path, "/")
+			q.App = sup.Name(app)
+		}
 		ans, err := a.read(ctx, in.Reading, q)
 		if err == nil && ans.LastEvent < in.Since {
 			err = backend.OtherHistory(ctx, a.node, in.Since)
@@ -58,6 +63,7 @@ func (a *api) eventRoutes() {
 				list.Events = append(list.Events, e)
 			}
 		}
+		list.Next = max(list.Next, ans.Examined)
 		return answered(ans, list), nil
 	})
 	a.huma.OpenAPI().Paths["/v1/events"].Get.Responses["200"].Content["text/event-stream"] = &huma.MediaType{

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"encoding/binary"
 	"iter"
 	"slices"
@@ -97,7 +98,10 @@ func (h *history) after(since uint64, limit int) []sup.Event {
 }
 
 // from iterates over the existing events with IDs above since. Appending meanwhile is safe.
-func (h *history) from(since uint64) iter.Seq[sup.Event] {
+func (h *history) from(since uint64) iter.Seq[sup.Event] { return h.mentioning(nil, since, h.newest) }
+
+// mentioning is like from, but ends with the ID last, and decodes only the events that contain a text.
+func (h *history) mentioning(text []byte, since, last uint64) iter.Seq[sup.Event] {
 	first := sort.Search(len(h.chunks), func(i int) bool { return h.chunks[i].First+h.chunks[i].Count > since+1 })
 	chunks := slices.Clone(h.chunks[first:])
 	return func(yield func(sup.Event) bool) {
@@ -105,7 +109,10 @@ func (h *history) from(since uint64) iter.Seq[sup.Event] {
 		for _, c := range chunks {
 			id := c.First
 			for encoded := range c.all() {
-				if id > since {
+				if id > last {
+					return
+				}
+				if id > since && bytes.Contains(encoded, text) {
 					e = sup.Event{}
 					if err := decMode.Unmarshal(encoded, &e); err != nil {
 						panic("fsm: history: an event does not decode: " + err.Error())

@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/supnode/supnode/internal/format/fastcbor"
@@ -25,6 +26,30 @@ func TestEventPageIsAllocatedExactly(t *testing.T) {
 	}{{0, 700, 700}, {0, 5000, 1000}, {900, 700, 100}, {1000, 700, 0}, {2000, 700, 0}, {0, 0, 0}} {
 		if got := h.after(c.since, c.limit); len(got) != c.want || cap(got) != c.want {
 			t.Errorf("after %d, at most %d: %d events with capacity %d, want %d", c.since, c.limit, len(got), cap(got), c.want)
+		}
+	}
+}
+
+func TestEventsOfAnAppIncludeThoseOfItsNodes(t *testing.T) {
+	s := New()
+	for i, e := range []sup.Event{
+		{Supervisor: "shop"}, {Supervisor: "blog"}, {Supervisor: "shop/sub", Child: "w"}, {Node: "n1"},
+		{Node: "n1", AffectedChildren: []sup.Key{key("blog", "w"), key("shop", "w")}}, {Supervisor: "shop"},
+	} {
+		e.ID = uint64(i + 1)
+		encoded, err := fastcbor.Append(nil, e)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.history.add(encoded, 0)
+	}
+	for app, want := range map[sup.Name][]uint64{"shop": {3, 5}, "blog": {2, 5}, "": {2, 3, 4, 5}} {
+		var got []uint64
+		for e := range s.EventsOf(app, 1, 5) {
+			got = append(got, e.ID)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("the events of %q are %v, want %v", app, got, want)
 		}
 	}
 }

@@ -160,12 +160,16 @@ func (s *server) query(state *fsm.State, q backend.Query, leader sup.NodeName) (
 		a.Names, a.Next, err = namesOf(state, q, limit)
 		return a, err
 	case backend.QueryEvents:
-		events, oldest, newest := eventsPage(state, q.Since, limit)
+		_, oldest, newest := state.Events(q.Since, 0)
 		if oldest > 0 && q.Since > 0 && q.Since < oldest-1 {
 			return a, &sup.Problem{Code: sup.CodeEventsCompacted, Bound: int64(oldest),
 				Detail: fmt.Sprintf("events up to %d are no longer kept: begin at since=%d", oldest-1, oldest-1)}
 		}
+		events, examined := eventsPage(state, q.App, max(q.Since, oldest-1), newest, limit)
 		a.Events, a.LastEvent = events, newest
+		if q.App != "" {
+			a.Examined = examined
+		}
 	default:
 		return a, fmt.Errorf("unknown query %q", q.Kind)
 	}

@@ -83,23 +83,20 @@ func allChildrenPage(
 	return infos, "", nil
 }
 
-// eventsStep is the number of events read at a time.
-const eventsStep = 50
-
-// eventsPage returns up to limit events with IDs above since.
-func eventsPage(s *fsm.State, since uint64, limit int) (events []sup.Event, oldest, newest uint64) {
-	size := 0
-	for {
-		var more []sup.Event
-		more, oldest, newest = s.Events(since, min(eventsStep, limit-len(events)))
-		for _, e := range more {
-			size += backend.EventBytes(e)
-			since = e.ID
-		}
-		if events = append(events, more...); len(more) == 0 || len(events) >= limit || size >= backend.MaxPageBytes {
-			return events, oldest, newest
+// eventsPage examines up to limit events with IDs above since, which must not precede the history. It returns those
+// that may concern app, and the ID of the last that it has examined.
+func eventsPage(s *fsm.State, app sup.Name, since, newest uint64, limit int) (events []sup.Event, examined uint64) {
+	if since >= newest {
+		return nil, since
+	}
+	size, last := 0, min(since+uint64(limit), newest)
+	for e := range s.EventsOf(app, since, last) {
+		events = append(events, e)
+		if size += backend.EventBytes(e); size >= backend.MaxPageBytes {
+			return events, e.ID
 		}
 	}
+	return events, last
 }
 
 // supervisorsPage returns a page of supervisors in creation order. One log entry can create

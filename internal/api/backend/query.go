@@ -97,6 +97,8 @@ type Query struct {
 	StateAt sup.Name `cbor:"1541,keyasint,omitempty" since:"12,optional"`
 	// Scale takes the place of Manifest in a QueryChanges that previews a scale.
 	Scale *fsm.Scale `json:"previewing a scale" cbor:"1570,keyasint,omitempty" since:"12"`
+	// App lets a QueryEvents omit the events of other top-level supervisors.
+	App sup.Name `cbor:"1761,keyasint,omitempty" since:"13,optional"`
 
 	// Grant is set by the server that answers, if the client is limited to apps.
 	Grant *auth.Grant `json:"-" cbor:"-"`
@@ -157,6 +159,7 @@ type Answer struct {
 	ApartKinds []string            `json:"apart_kinds,omitempty" since:"5"` // the kind of each entry of Apart
 	Images     []sup.ResolvedImage `json:"images,omitempty" since:"5"`      // for QueryChanges
 	Wait       *sup.Wait           `json:"wait,omitempty" since:"9"`        // for Query.Request
+	Examined   uint64              `json:"examined,omitempty" since:"13"`   // for Query.App: ID of the page's last event, even if it is omitted
 }
 
 // Export converts the answer to a QueryManifest into a manifest as a user would write it.
