@@ -130,3 +130,22 @@ func TestSlowLeaderGetsFewerBatches(t *testing.T) {
 		}
 	})
 }
+
+func TestAwaitedWriteDoesNotWaitForAnotherBatch(t *testing.T) {
+	const roundTrip = time.Second
+	synctest.Test(t, func(t *testing.T) {
+		b := New(nil, func(ctx context.Context, all []fsm.Checkpoint) []error {
+			poll.Sleep(ctx, roundTrip)
+			return make([]error, len(all))
+		})
+		go b.Run(t.Context())
+		b.waiting <- write{done: make(chan error, 1)}
+		time.Sleep(2 * maxDelay) // its commit is in progress
+		began, awaited := time.Now(), write{done: make(chan error, 1), awaited: true}
+		b.waiting <- awaited
+		<-awaited.done
+		if took := time.Since(began); took != roundTrip {
+			t.Errorf("the write took %s, want one round trip of %s", took, roundTrip)
+		}
+	})
+}
