@@ -59,9 +59,9 @@ func (to route) checkClass(grant *auth.Grant, request string) *sup.Problem {
 	switch c := to.class; {
 	case c.name == "" || c.name == ofCluster.name:
 		return grant.Refuse("is limited to apps, and %s concerns the whole cluster; use an unlimited token", request)
-	case c.name == ofData.name && !grant.Scope.Data:
-		return grant.Refuse("cannot restore or delete volumes; use a token that was created with --data")
-	case c.name == ofData.name, c.isLog && grant.Scope.Logs, grant.Role.Includes(to.role):
+	case c.name == ofData.name:
+		return grant.CheckData()
+	case c.isLog && grant.Scope.Logs, grant.Role.Includes(to.role):
 		return nil
 	case c.isLog:
 		return grant.Refuse("cannot read logs; use a token that was created with --logs")

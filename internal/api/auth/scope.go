@@ -184,6 +184,14 @@ func (g *Grant) Refuse(format string, args ...any) *sup.Problem {
 	return &sup.Problem{Code: sup.CodeForbidden, Detail: fmt.Sprintf("token %q ", g.Token) + fmt.Sprintf(format, args...)}
 }
 
+// CheckData refuses a token that may not restore or delete volumes.
+func (g *Grant) CheckData() *sup.Problem {
+	if !g.Scope.Data {
+		return g.Refuse("cannot restore or delete volumes; use a token that was created with --data")
+	}
+	return nil
+}
+
 // CheckApp refuses a supervisor or child outside the token's apps, whether or not it exists.
 func (g *Grant) CheckApp(path sup.Name) *sup.Problem {
 	switch apps := strings.Join(g.Scope.Apps, ", "); {

@@ -56,10 +56,7 @@ func (c *Checker) CheckChange(path sup.Name) *sup.Problem {
 
 // CheckData is like CheckChange for restoring or deleting a volume.
 func (c *Checker) CheckData(path sup.Name) *sup.Problem {
-	if !c.scope.Data {
-		return c.grant.Refuse("cannot restore or delete volumes; use a token that was created with --data")
-	}
-	return c.CheckChange(path)
+	return cmp.Or(c.grant.CheckData(), c.CheckChange(path))
 }
 
 func (c *Checker) checkOperator() *sup.Problem {
