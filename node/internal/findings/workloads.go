@@ -68,7 +68,7 @@ func describeRollout(s sup.Info) string {
 		return fmt.Sprintf("%s has mixed versions, because an apply has changed only some children; apply a manifest or roll back", s.Name)
 	case s.ApplyFailed && s.Status != sup.StatusStopped:
 		return fmt.Sprintf("the last apply of %s did not succeed, so its previous version still runs; "+
-			"see `supnode history %[1]s`, and apply a manifest or roll back", s.Name)
+			"see `supnode history %[1]s`, and apply a corrected manifest or the previous one", s.Name)
 	}
 	return ""
 }
