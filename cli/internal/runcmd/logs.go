@@ -52,7 +52,7 @@ func (c *command) logs() *cobra.Command {
 				q.AllNodes = true
 			}
 			if (since != "" || q.Run != 0) && !cmd.Flags().Changed(flag) {
-				q.Lines = maxLines
+				q.Lines, q.Whole = maxLines, true
 			}
 			if cmd.Flags().Changed("run") && (q.Run == 0 || args[1] == "") {
 				return session.Usagef("--run needs SUP/CHILD and a number from the RUN column of supnode schedules history")

@@ -22,6 +22,7 @@ type LogQuery struct {
 	Timestamps        bool   // prefix each line with its time
 	Run               uint64 // only this run of a scheduled child
 	AllNodes          bool   // merge the logs of all nodes
+	Whole             bool   // like AllNodes, and Lines does not limit the log of a command
 	Access            bool   // the access log of Supervisor, or of all routes
 }
 
@@ -64,6 +65,9 @@ func (q *LogQuery) request() Request {
 	}
 	if q.AllNodes && !q.Access {
 		query.Set("all_nodes", "true")
+	}
+	if q.Whole && !q.Access {
+		query.Set("whole", "true")
 	}
 	for name, value := range map[string]string{"node": q.Node, "after": q.After} {
 		if value != "" {
