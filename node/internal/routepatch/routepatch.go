@@ -4,7 +4,9 @@ package routepatch
 
 import (
 	"errors"
+	"maps"
 	"reflect"
+	"slices"
 
 	"github.com/supnode/supnode/fsm"
 )
@@ -20,11 +22,20 @@ func Diff(old, next []fsm.Route) (p Patch, changed []fsm.Route) {
 		for at < len(old) && old[at].Host+old[at].Path < next[i].Host+next[i].Path {
 			at++
 		}
-		if p[i] = at; at == len(old) || !reflect.DeepEqual(&old[at], &next[i]) {
+		if p[i] = at; at == len(old) || !equal(&old[at], &next[i]) {
 			p[i], changed = -1, append(changed, next[i])
 		}
 	}
 	return p, changed
+}
+
+// equal avoids reflection, because each change compares all routes several times on each node.
+func equal(a, b *fsm.Route) bool {
+	return a.Host == b.Host && a.Path == b.Path && a.Secret == b.Secret && a.Owner == b.Owner &&
+		a.ResponseTimeout == b.ResponseTimeout && a.Draining == b.Draining && a.Redirect == b.Redirect &&
+		a.StickyKey == b.StickyKey && a.Compress == b.Compress && maps.Equal(a.Headers, b.Headers) &&
+		slices.Equal(a.Nodes, b.Nodes) && slices.Equal(a.Backends, b.Backends) &&
+		(a.Guard == b.Guard || reflect.DeepEqual(a.Guard, b.Guard))
 }
 
 var errMismatch = errors.New("the changes of the routes do not fit the routes that are known")

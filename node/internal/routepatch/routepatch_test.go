@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/fsm"
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 func TestPatchHasOnlyTheChangesAndRestoresTheList(t *testing.T) {
@@ -37,6 +38,21 @@ func TestPatchHasOnlyTheChangesAndRestoresTheList(t *testing.T) {
 		}
 		if _, err := p.Apply(nil, nil); err == nil && len(next) > 0 {
 			t.Fatalf("the patch %v fits empty lists", p)
+		}
+	}
+}
+
+func TestChangeOfAnyFieldIsInThePatch(t *testing.T) {
+	full := fsm.Route{
+		Host: "a.test", Path: "/", Secret: "cert", Owner: sup.Key{Child: "web"}, Nodes: []sup.NodeName{"n1"},
+		Backends: []fsm.Backend{{Port: 80}}, ResponseTimeout: 1, Draining: true, Redirect: "b.test", StickyKey: "key",
+		Guard: &fsm.Guard{}, Compress: true, Headers: map[string]string{"X": ""},
+	}
+	for field := range reflect.TypeFor[fsm.Route]().Fields() {
+		without := full
+		reflect.ValueOf(&without).Elem().FieldByIndex(field.Index).SetZero()
+		if _, changed := Diff([]fsm.Route{without}, []fsm.Route{full}); len(changed) != 1 {
+			t.Errorf("the patch omits a change of %s, or the test's route lacks that field", field.Name)
 		}
 	}
 }
