@@ -31,7 +31,8 @@ func (svc service) isIn(n sup.Name, spec *sup.ChildSpec) bool {
 	own := sup.Key{Supervisor: svc.worker.Key.Supervisor, Child: svc.worker.Spec.ManifestID()}
 	isShared := func(entrance string) bool { return slices.Contains(svc.entrance, entrance) }
 	for k, w := range spec.Workers(n, sup.DeclaredWorkers) {
-		if k == own || hasEntrance(w) && slices.ContainsFunc(entranceOf(k.Supervisor, w), isShared) {
+		isOwnSet := k == own && w.Schedule == nil && !w.IsJob()
+		if isOwnSet || hasEntrance(w) && slices.ContainsFunc(entranceOf(k.Supervisor, w), isShared) {
 			return true
 		}
 	}
@@ -191,14 +192,6 @@ func (s *State) declaredCopies(svc service) (copies, parallel int, isApplying bo
 		return 0, 0, false
 	}
 	for m := range levels(manifest) {
-		if t := m.ChildTemplate; t != nil && m.Name == svc.worker.Key.Supervisor {
-			for c := range s.supervisors.Get(m.Name).children.All() {
-				if s.mayServe(c) {
-					copies++
-				}
-			}
-			parallel = t.Update.Parallel(copies)
-		}
 		for _, spec := range s.expanded(m).Children {
 			if spec.Supervisor != nil || !svc.isIn(m.Name, &spec) || spec.PerNode && !s.hasLiveNode(&spec) {
 				continue

@@ -21,10 +21,12 @@ type story struct {
 // "deploy N" and "force N" for the manifest with that index, "scale SET COUNT", "roll", "cancel [ROLLOUT]" and
 // "until PATH", and the assertions "= WORKERS", "rollout STATUS", "says TEXT", "failed BOOL", "undo REVISION",
 // "attempts COUNT" and "refused-scale SET COUNT".
-func playStories(t *testing.T, stories map[string]story) {
+func playStories(t *testing.T, stories map[string]story) { playStoriesAt(t, format.Version, stories) }
+
+func playStoriesAt(t *testing.T, version int, stories map[string]story) {
 	for name, s := range stories {
 		t.Run(name, func(t *testing.T) {
-			p := newPlayer(t, format.Version)
+			p := newPlayer(t, version)
 			for order := range strings.SplitSeq("nodes n1 n2 n3 | deploy 0 | finish | advance 1m | "+s.script, " | ") {
 				p.doInStory(t, s, order)
 				p.reboot()
@@ -137,6 +139,11 @@ func TestLastProvenCopyKeepsServing(t *testing.T) {
 			[]string{site("web", "a", twice), site("web", "b", "'per_node': true")},
 			"down n2 | down n3 | finish | advance 1m | finish | advance 1m | forget n2 | forget n3 | " +
 				"deploy 1 | finish | = web.1=a:stopped web.2=a web@n1=b | " + settles + "= web@n1=b"},
+		"a site becomes a scheduled set": {[]string{site("web", "a"), plain("web", "b", twice, "'schedule': {'cron': '@yearly'}")},
+			"deploy 1 | finish | = web.1=b:idle web.2=b:idle | rollout succeeded"},
+		"a site's supervisor becomes a template": {[]string{inSub(site("web", "a", twice)),
+			"{'id': 'sub', 'supervisor': {'strategy': 'simple_one_for_one', 'child_template': {'command': '/b'}}}"},
+			"deploy 1 | finish | rollout succeeded"},
 		"a set moves into a supervisor": {[]string{site("web", "a", twice), inSub(site("web", "b", twice))},
 			"deploy 1 | finish | = sub/web.1=b sub/web.2=b web.2=a | " + settles + "= sub/web.1=b sub/web.2=b | rollout succeeded"},
 		"a set leaves its supervisor": {[]string{inSub(site("web", "a", twice)), site("web", "b", twice)},
@@ -170,6 +177,34 @@ func TestLastProvenCopyKeepsServing(t *testing.T) {
 			[]string{site("web", "a") + "," + plain("job", "a"), site("web", "b") + "," + plain("job", "b")},
 			"deploy 1 | until job | initfailed app/job no | finish | ended app/web error | finish | = job=a web=a | rollout failed"},
 	})
+}
+
+// Servers of release 0.13 apply the same entries, so their results are the expectation.
+func TestRemovedChildrenWaitForOneSurvivorUntilVersion13(t *testing.T) {
+	const two = "'update': {'max_parallel': 2}"
+	playStoriesAt(t, 12, map[string]story{"a set becomes a single child": {
+		[]string{plain("web", "a", twice, two) + "," + plain("x", "x", two) + "," + plain("y", "y", two), plain("web", "b", two)},
+		"deploy 1 | leader | ended app/web.1 shutdown | leader | ended app/x shutdown | leader | " +
+			"= web.2=a web=b:starting x=x:stopped y=y"}})
+}
+
+func TestRevertedSupervisorForgetsTheChildThatHasLeft(t *testing.T) {
+	for count, want := range map[int][]sup.ChildID{1: nil, 2: {"db"}} {
+		spec, _ := sup.Spec{Name: "app", Children: []sup.ChildSpec{{ID: "sub", Supervisor: &sup.Spec{Children: []sup.ChildSpec{
+			{ID: "db", Behavior: "go", Count: &count}, {ID: "api", Behavior: "go", After: []sup.ChildID{"db"}},
+		}}}}}.Prepared()
+		children := withoutDescendant(spec.Children[0], "db.1").Supervisor.Children
+		if got := children[len(children)-1].After; len(children) != count || !slices.Equal(got, want) {
+			t.Errorf("without one of %d replicas, %d children remain, and api is after %v, want %v", count, len(children), got, want)
+		}
+	}
+}
+
+func TestEmptySetOfAnAppThatIsGoneStopsNothing(t *testing.T) {
+	spec, _ := sup.Spec{Name: "app", Children: []sup.ChildSpec{{ID: "w", Behavior: "go", PerNode: true}}}.Prepared()
+	if _, stopped := New().EmptiedSet(&spec); stopped != nil {
+		t.Errorf("it would stop %s", stopped.Key)
+	}
 }
 
 func TestMovedChildNeverRunsTwice(t *testing.T) {

@@ -251,23 +251,31 @@ func (s *State) withoutRelocated(sv *supervisor, old *sup.ChildSpec) *sup.ChildS
 // withoutDescendant removes a worker from a copy of a sub-supervisor's spec, and from the after of its siblings.
 func withoutDescendant(spec sup.ChildSpec, path string) *sup.ChildSpec {
 	first, rest, isNested := strings.Cut(path, "/")
-	id, inner := sup.ChildID(first), *spec.Supervisor
-	inner.Children = nil
-	for _, c := range spec.Supervisor.Children {
-		switch {
-		case isNested && c.ID == id && c.Supervisor != nil:
-			c = *withoutDescendant(c, rest)
-		case isNested:
-		case c.ID == id:
-			continue
-		case slices.Contains(c.After, id):
-			others := slices.DeleteFunc(slices.Clone(c.After), func(other sup.ChildID) bool { return other == id })
-			c.After = append([]sup.ChildID(nil), others...)
-		}
-		inner.Children = append(inner.Children, c)
+	inner := *spec.Supervisor
+	inner.Children, spec.Supervisor = slices.Clone(inner.Children), &inner
+	i := slices.IndexFunc(inner.Children, func(c sup.ChildSpec) bool { return c.ID == sup.ChildID(first) })
+	switch {
+	case i < 0:
+	case !isNested:
+		inner.Children = withoutSibling(inner.Children, i)
+	case inner.Children[i].Supervisor != nil:
+		inner.Children[i] = *withoutDescendant(inner.Children[i], rest)
 	}
-	spec.Supervisor = &inner
 	return &spec
+}
+
+// withoutSibling deletes children[i], and the dependencies on it. Those on its set go with the last replica.
+func withoutSibling(children []sup.ChildSpec, i int) []sup.ChildSpec {
+	id, set := children[i].ID, children[i].ManifestID()
+	children = append([]sup.ChildSpec(nil), slices.Delete(children, i, i+1)...)
+	setRemains := slices.ContainsFunc(children, func(c sup.ChildSpec) bool { return c.ManifestID() == set })
+	isGone := func(other sup.ChildID) bool { return other == id || other == set && !setRemains }
+	for i, c := range children {
+		if slices.ContainsFunc(c.After, isGone) {
+			children[i].After = append([]sup.ChildID(nil), slices.DeleteFunc(slices.Clone(c.After), isGone)...)
+		}
+	}
+	return children
 }
 
 // returnRelocated brings back the workers that a failed apply has removed from a sub-supervisor without starting

@@ -152,12 +152,16 @@ func (s *State) restartStarts(stopped []*Child, limit int) (starts []Start) {
 // EmptiedSet returns a per-node set of a manifest that no node matches, and an active child with its ID, route or
 // published port that applying the manifest would therefore stop. stopped is nil if there is none.
 func (s *State) EmptiedSet(spec *sup.Spec) (set sup.Key, stopped *Child) {
+	sv := s.supervisors.Get(spec.Name)
+	if sv == nil {
+		return set, nil
+	}
 	for m := range levels(spec) {
 		for _, c := range m.Children {
 			if !declaresSet(c) || len(s.membersOf(c)) > 0 {
 				continue
 			}
-			if stopped = s.findRemoved(s.supervisors.Get(spec.Name), spec, m.Name, &c); stopped != nil {
+			if stopped = s.findRemoved(sv, spec, m.Name, &c); stopped != nil {
 				return sup.Key{Supervisor: m.Name, Child: c.ID}, stopped
 			}
 		}
