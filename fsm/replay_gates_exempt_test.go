@@ -34,6 +34,7 @@ var exemptGates = map[string]string{
 	"beginRun:RunRecords":          notInOlderLogs, // Entry.Agreed
 	"countAttempt:RunRecords:2":    notInOlderLogs, // Entry.Agreed
 	"expireWait:RunRecords":        notInOlderLogs, // Entry.Agreed
+	"executeOnce:AuditEvents":      notInOlderLogs, // Request.By
 	"checkpoint:Checkpoints":       notInOlderLogs, // Checkpoint
 	"checkTopLevel:RetainedTrees":  notInOlderLogs, // ResumeSupervisor, PurgeSupervisor and Rollback
 	"ETag:RetainedTrees":           notInOlderLogs, // ApplyManifest.IfMatch

@@ -4,6 +4,7 @@ package fsm
 
 import (
 	"encoding/json"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -24,7 +25,7 @@ var gateChecks = map[string]func(tb){
 	"completeDelivery:EvictedReplies":  checkOldestReplyIsKept,
 	"noRoomForMessage:EvictedReplies":  checkRepliesRefuseMessages,
 	"expireRequests:RetainedResults":   checkOldestKeyIsEvicted,
-	"executeOnce:AuditEvents":          checkRequestIsNotAudited,
+	"remembersSurvivorOf:LastCopy":     checkRemovedChildrenShareOneSurvivor,
 	"AwaitedPorts:LastCopy":            checkFormerlyRoutedPortIsNotAwaited,
 	"isOverdue:OverdueStarts":          checkStartThatListensIsNotOverdue,
 	"undoUnpaired:LastCopy":            checkUndoWaitsForALostNode,
@@ -205,18 +206,6 @@ func checkCancellationIgnoresOmittedReplica(t tb) {
 	}
 }
 
-func checkRequestIsNotAudited(t tb) {
-	w := newWorldOf(t, 1)
-	w.register("n1")
-	w.apply(Command{Request: &Request{Key: "k", Hash: []byte("h"), By: "me"}, Drain: &Drain{Node: "n1"}})
-	events, _, _ := w.s.Events(0, 100)
-	for _, e := range events {
-		if e.Type == sup.EventChangeRequested {
-			t.Fatalf("version 1 has emitted %+v", e)
-		}
-	}
-}
-
 // beginDeploy applies children in JSON, and lets the leader place them. No child reports.
 func beginDeploy(w *world, children string) {
 	var spec sup.Spec
@@ -263,6 +252,7 @@ func checkUndoWaitsForALostNode(t tb) {
 	w.settle()
 	beginDeploy(w, replacement)
 	w.report(key("app", "old"), ReportEnded, sup.ExitShutdown, "")
+	w.apply(Command{Tick: &Tick{}}) // places db
 	w.report(db, ReportRunning, "", "")
 	w.apply(Command{NodeDown: &NodeDown{Node: "n2", Session: w.s.Node("n2").Session}})
 	beginDeploy(w, replacement)
@@ -283,5 +273,23 @@ func checkOverdueStartBlocksNoGroup(t tb) {
 	sv.record.Spec.Strategy, sv.record.Op.Kind = sup.OneForAll, OpGroup
 	if c := w.s.blockingChild(sv); c != nil {
 		t.Fatalf("version 12 lets an apply take over from the start of %s", c.Key)
+	}
+}
+
+func checkRemovedChildrenShareOneSurvivor(t tb) {
+	child := func(id, fields string) string {
+		return fmt.Sprintf(`{"id": %q, "update": {"max_parallel": 2}, %s}`, id, fields)
+	}
+	w := newWorldOf(t, 12)
+	w.register("n1")
+	beginDeploy(w, child("web", `"command": "/a", "count": 2`)+","+child("x", `"command": "/x"`)+","+child("y", `"command": "/y"`))
+	w.settle()
+	w.commit(w.entryAfter(int64(time.Minute), Command{Tick: &Tick{}}))
+	beginDeploy(w, child("web", `"command": "/b"`))
+	for _, id := range []sup.ChildID{"web.1", "x"} {
+		w.report(key("app", id), ReportEnded, sup.ExitShutdown, "")
+	}
+	if c := w.s.Child(key("app", "y")); c.Phase != Running {
+		t.Fatalf("version 12 has not waited for the successor of web.1: %s", compact(c))
 	}
 }

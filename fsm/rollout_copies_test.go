@@ -21,12 +21,10 @@ type story struct {
 // "deploy N" and "force N" for the manifest with that index, "scale SET COUNT", "roll", "cancel [ROLLOUT]" and
 // "until PATH", and the assertions "= WORKERS", "rollout STATUS", "says TEXT", "failed BOOL", "undo REVISION",
 // "attempts COUNT" and "refused-scale SET COUNT".
-func playStories(t *testing.T, stories map[string]story) { playStoriesAt(t, format.Version, stories) }
-
-func playStoriesAt(t *testing.T, version int, stories map[string]story) {
+func playStories(t *testing.T, stories map[string]story) {
 	for name, s := range stories {
 		t.Run(name, func(t *testing.T) {
-			p := newPlayer(t, version)
+			p := newPlayer(t, format.Version)
 			for order := range strings.SplitSeq("nodes n1 n2 n3 | deploy 0 | finish | advance 1m | "+s.script, " | ") {
 				p.doInStory(t, s, order)
 				p.reboot()
@@ -177,15 +175,6 @@ func TestLastProvenCopyKeepsServing(t *testing.T) {
 			[]string{site("web", "a") + "," + plain("job", "a"), site("web", "b") + "," + plain("job", "b")},
 			"deploy 1 | until job | initfailed app/job no | finish | ended app/web error | finish | = job=a web=a | rollout failed"},
 	})
-}
-
-// Servers of release 0.13 apply the same entries, so their results are the expectation.
-func TestRemovedChildrenWaitForOneSurvivorUntilVersion13(t *testing.T) {
-	const two = "'update': {'max_parallel': 2}"
-	playStoriesAt(t, 12, map[string]story{"a set becomes a single child": {
-		[]string{plain("web", "a", twice, two) + "," + plain("x", "x", two) + "," + plain("y", "y", two), plain("web", "b", two)},
-		"deploy 1 | leader | ended app/web.1 shutdown | leader | ended app/x shutdown | leader | " +
-			"= web.2=a web=b:starting x=x:stopped y=y"}})
 }
 
 func TestRevertedSupervisorForgetsTheChildThatHasLeft(t *testing.T) {
