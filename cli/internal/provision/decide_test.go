@@ -147,6 +147,7 @@ func TestDecide(t *testing.T) {
 		{"busy port", 0, 0, one, func(s *Situation) { s.Hosts[0].BusyPorts = []int{8101} }},
 
 		{"repeated", 3, 1, three, nil},
+		{"repeated without nss-systemd", 1, 0, one, func(s *Situation) { s.Hosts[0].Missing = []string{"libnss-systemd"} }},
 		{"outdated directory", 3, 0, "n4=10.0.0.4", func(s *Situation) { s.lastServers = []server{{"n4", "10.0.0.9:7101"}} }},
 		{"add agents to one server", 1, 0, three, nil},
 		{"grow with an agent and a new host", 1, 1, three + " --server", nil},

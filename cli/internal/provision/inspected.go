@@ -113,7 +113,9 @@ func (h Inspected) packages(containers bool) (install []string, warning string, 
 			wanted = append(wanted, "nftables")
 		}
 	}
-	wanted = append(wanted, "libnss-systemd")
+	if !h.installed() { // the package would upgrade systemd under the running apps
+		wanted = append(wanted, "libnss-systemd")
+	}
 	if minRestic.exceeds(h.Restic) {
 		warning = fmt.Sprintf("backups need restic %s or later, but the host has or can install %s; get it from restic.net or, "+
 			"on the RHEL family, enable EPEL and run this command again", minRestic, h.Restic)
