@@ -27,7 +27,8 @@ func (c *Config) openAccounts() (err error) {
 		c.mounts = mounts
 		c.pool, err = account.OpenPool(account.Host{
 			Dir: a.Dir, Volumes: a.Volumes, Uploads: a.Uploads,
-			CanMount: mounts.work, GuardianIsCurrent: func() bool { return mounts.guardianKnows() },
+			CanMount: mounts.work, HidesProcesses: account.ProcHidesOthers(),
+			GuardianIsCurrent: func() bool { return mounts.guardianKnows() },
 		})
 		if err != nil {
 			return err

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"github.com/supnode/supnode/internal/host/durable"
 	"github.com/supnode/supnode/node/internal/guardian/internal/apptmp"
@@ -123,6 +124,13 @@ func (p *Pool) retire(n int, app sup.Name) error {
 		return err
 	}
 	apptmp.MoveAside(idOf(u))
+	if !p.host.CanMount { // its commands have used the host's own directories
+		for _, dir := range apptmp.Dirs() {
+			if err := moveAsideFilesOf(idOf(u), filepath.Join(p.root, dir)); err != nil {
+				return err
+			}
+		}
+	}
 	if p.host.Uploads != "" {
 		trees, _ := fs.Glob(os.DirFS(p.host.Uploads), "*/*") // each node has a directory of trees
 		for _, tree := range trees {
@@ -139,4 +147,24 @@ func (p *Pool) retire(n int, app sup.Name) error {
 		return err
 	}
 	return os.Rename(u.HomeDir, filepath.Join(retired, string(app)+"-"+rand.Text()))
+}
+
+// moveAsideFilesOf moves the entries of dir that a user owns into a new subdirectory, which that user cannot enter.
+func moveAsideFilesOf(uid uint32, dir string) (err error) {
+	entries, _ := os.ReadDir(dir) // not every host has the directory
+	var closed string
+	for _, e := range entries {
+		if info, err := e.Info(); err != nil || info.Sys().(*syscall.Stat_t).Uid != uid {
+			continue
+		}
+		if closed == "" {
+			if closed, err = os.MkdirTemp(dir, "supnode-retired-"); err != nil {
+				return err
+			}
+		}
+		if err := os.Rename(filepath.Join(dir, e.Name()), filepath.Join(closed, e.Name())); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"github.com/supnode/supnode/internal/host/appid"
 	"github.com/supnode/supnode/internal/host/durable"
 	sup "github.com/supnode/supnode/supervisor"
@@ -36,8 +37,20 @@ type Host struct {
 	Dir              string // of the homes and the records
 	Volumes, Uploads string // they may be empty
 	CanMount         bool   // so that commands can get the files of Entries
+	HidesProcesses   bool   // the result of ProcHidesOthers
 	// GuardianIsCurrent reports whether the running guardian knows about those files.
 	GuardianIsCurrent func() bool
+}
+
+// ProcHidesOthers reports whether /proc already shows each user only its own processes, as with ProtectProc.
+func ProcHidesOthers() (hides bool) {
+	mounts, _ := procfs.GetMounts() // without them, hiding the processes again does no harm
+	for _, m := range mounts {
+		if m.MountPoint == "/proc" { // the last one covers the others
+			_, hides = m.SuperOptions["hidepid"]
+		}
+	}
+	return hides
 }
 
 // Pool gives each app an account of its own, whose ID follows from the app's name. The file ID.name in its directory
@@ -96,7 +109,8 @@ func (p *Pool) userOf(app sup.Name) (u *user.User, err error) {
 	} else {
 		u, err = p.number(app)
 	}
-	if errors.Is(err, errOldGuardian) && p.usesUserDB() { // only static programs lack their entry
+	// An old guardian hides the arguments of other apps only from numbered accounts, and supplies no entries.
+	if errors.Is(err, errOldGuardian) && p.host.HidesProcesses && p.usesUserDB() {
 		u, err = p.derive(app)
 	}
 	if err != nil {

@@ -122,6 +122,10 @@ func TestUpgradeInPlaceGivesNoAccountToASecondApp(t *testing.T) {
 		t.Errorf("without nss-systemd, userOf() = %v, %v, want the advice to restart the service", u, err)
 	}
 	h.write("etc/nsswitch.conf", "passwd: files systemd\n")
+	if u, err := p.userOf("shop"); err == nil {
+		t.Errorf("the app has the ID %s, from which that guardian hides no arguments", u.Uid)
+	}
+	p.host.HidesProcesses = true
 	if got := h.credentials(p, "shop").UID; got != shopID {
 		t.Errorf("with nss-systemd, the app has the ID %d, want %d", got, shopID)
 	}
@@ -193,6 +197,24 @@ func TestNumberedAccountPassesOnNoFiles(t *testing.T) {
 	if kept, _ := filepath.Glob(h.dir + "/retired/a-*/.npmrc"); len(kept) != 1 {
 		t.Error("the home of the former app is lost")
 	}
+}
+
+func TestNumberedAccountPassesOnNoFilesOfASharedTmp(t *testing.T) {
+	h := newTestHost(t)
+	h.write("tmp/public", "")
+	expect.NoError(t, os.Chmod(h.dir+"/tmp", 0o777|os.ModeSticky))
+	p := h.openWith(Host{})
+	a, _, _ := h.credentials(p, "a"), h.credentials(p, "b"), h.credentials(p, "c")
+	expect.NoError(t, h.run(a, "umask 077; echo token > tmp/session"))
+
+	d := h.credentials(h.openWith(Host{}), "d")
+	if d.UID != a.UID {
+		t.Fatalf("d has the ID %d, want the first idle one, %d", d.UID, a.UID)
+	}
+	if h.run(d, "cat tmp/session || cat tmp/*/session") == nil {
+		t.Error("d reads a file of the account's former app")
+	}
+	expect.NoError(t, h.run(d, "test -e tmp/public"))
 }
 
 func TestAccountIsReusedSoonAfterItsCommandHasEnded(t *testing.T) {

@@ -9,23 +9,11 @@ import (
 	"os"
 	"runtime"
 
-	"github.com/prometheus/procfs"
 	"github.com/supnode/supnode/node/internal/guardian/internal/account"
 	"github.com/supnode/supnode/node/internal/guardian/internal/apptmp"
 	"github.com/supnode/supnode/node/internal/guardian/internal/wire"
 	"golang.org/x/sys/unix"
 )
-
-// procHidesOthers reports whether /proc already shows each user only its own processes, as with ProtectProc.
-func procHidesOthers() (hides bool) {
-	mounts, _ := procfs.GetMounts() // without them, hiding the processes again does no harm
-	for _, m := range mounts {
-		if m.MountPoint == "/proc" { // the last one covers the others
-			_, hides = m.SuperOptions["hidepid"]
-		}
-	}
-	return hides
-}
 
 // enterMounts gives the children that a forkThread forks the mounts of an app's command, until restore is called. The
 // caller must do so after an error too.

@@ -13,6 +13,7 @@ import (
 	"github.com/supnode/supnode/internal/format"
 	"github.com/supnode/supnode/internal/host/fdtable"
 	"github.com/supnode/supnode/node/internal/agent"
+	"github.com/supnode/supnode/node/internal/guardian/internal/account"
 	"github.com/supnode/supnode/node/internal/guardian/internal/boottime"
 	"github.com/supnode/supnode/node/internal/guardian/internal/mark"
 	"github.com/supnode/supnode/node/internal/guardian/internal/proc"
@@ -107,7 +108,7 @@ func (w *reaper) prepare(isolation string) (err error) {
 	if err := closeOnExec(wire.FDControl); err != nil {
 		return err
 	}
-	w.procHidesOthers = procHidesOthers()
+	w.procHidesOthers = account.ProcHidesOthers()
 	w.score = readOOMScore() // before the fork threads copy the descriptor table
 	if err := enterNamespace(isolation); err != nil {
 		return err
