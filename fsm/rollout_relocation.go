@@ -251,31 +251,35 @@ func (s *State) withoutRelocated(sv *supervisor, old *sup.ChildSpec) *sup.ChildS
 // withoutDescendant removes a worker from a copy of a sub-supervisor's spec, and from the after of its siblings.
 func withoutDescendant(spec sup.ChildSpec, path string) *sup.ChildSpec {
 	first, rest, isNested := strings.Cut(path, "/")
-	inner := *spec.Supervisor
-	inner.Children, spec.Supervisor = slices.Clone(inner.Children), &inner
-	i := slices.IndexFunc(inner.Children, func(c sup.ChildSpec) bool { return c.ID == sup.ChildID(first) })
-	switch {
-	case i < 0:
-	case !isNested:
-		inner.Children = withoutSibling(inner.Children, i)
-	case inner.Children[i].Supervisor != nil:
-		inner.Children[i] = *withoutDescendant(inner.Children[i], rest)
+	id, inner := sup.ChildID(first), *spec.Supervisor
+	gone := namesOnlyOf(inner.Children, id)
+	isGone := func(other sup.ChildID) bool { return slices.Contains(gone, other) }
+	inner.Children = nil
+	for _, c := range spec.Supervisor.Children {
+		switch {
+		case isNested && c.ID == id && c.Supervisor != nil:
+			c = *withoutDescendant(c, rest)
+		case isNested:
+		case c.ID == id:
+			continue
+		case slices.ContainsFunc(c.After, isGone):
+			c.After = append([]sup.ChildID(nil), slices.DeleteFunc(slices.Clone(c.After), isGone)...)
+		}
+		inner.Children = append(inner.Children, c)
 	}
+	spec.Supervisor = &inner
 	return &spec
 }
 
-// withoutSibling deletes children[i], and the dependencies on it. Those on its set go with the last replica.
-func withoutSibling(children []sup.ChildSpec, i int) []sup.ChildSpec {
-	id, set := children[i].ID, children[i].ManifestID()
-	children = append([]sup.ChildSpec(nil), slices.Delete(children, i, i+1)...)
-	setRemains := slices.ContainsFunc(children, func(c sup.ChildSpec) bool { return c.ManifestID() == set })
-	isGone := func(other sup.ChildID) bool { return other == id || other == set && !setRemains }
-	for i, c := range children {
-		if slices.ContainsFunc(c.After, isGone) {
-			children[i].After = append([]sup.ChildID(nil), slices.DeleteFunc(slices.Clone(c.After), isGone)...)
+// namesOnlyOf returns id, and the ID of its set if it has no other replica among children.
+func namesOnlyOf(children []sup.ChildSpec, id sup.ChildID) []sup.ChildID {
+	for _, c := range children {
+		isOtherReplica := func(other sup.ChildSpec) bool { return other.ID != id && other.ReplicaOf == c.ReplicaOf }
+		if c.ID == id && c.ReplicaOf != "" && !slices.ContainsFunc(children, isOtherReplica) {
+			return []sup.ChildID{id, c.ReplicaOf}
 		}
 	}
-	return children
+	return []sup.ChildID{id}
 }
 
 // returnRelocated brings back the workers that a failed apply has removed from a sub-supervisor without starting
