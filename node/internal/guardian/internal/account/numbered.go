@@ -71,7 +71,7 @@ func (p *Pool) number(app sup.Name) (*user.User, error) {
 
 // freeNumber returns an account that no app has had. Otherwise it retires that of an app which has neither commands
 // nor volumes here, if possible one with an empty home. The next app can read what the former has left elsewhere,
-// so a host that only waits for a new guardian retires none.
+// so a host that only waits for a new guardian prefers a derived ID, and otherwise reuses no more than 0.13 did.
 func (p *Pool) freeNumber() (n int, former sup.Name, err error) {
 	apps := map[int]sup.Name{}
 	for app, n := range p.numbers {
@@ -97,7 +97,7 @@ func (p *Pool) freeNumber() (n int, former sup.Name, err error) {
 			withFiles = append(withFiles, n)
 		}
 	}
-	if p.canDerive() {
+	if p.canDerive() && (p.derivesWithoutGuardian() || len(withEmptyHome) == 0) {
 		return 0, "", errOldGuardian
 	}
 	idle := append(withEmptyHome, withFiles...)
@@ -124,7 +124,7 @@ func (p *Pool) retire(n int, app sup.Name) error {
 		return err
 	}
 	apptmp.MoveAside(idOf(u))
-	if !p.host.CanMount { // its commands have used the host's own directories
+	if !p.host.CanMount || !p.host.GuardianIsCurrent() { // its commands have used the host's own directories
 		for _, dir := range apptmp.Dirs() {
 			if err := moveAsideFilesOf(idOf(u), filepath.Join(p.root, dir)); err != nil {
 				return err
@@ -162,7 +162,8 @@ func moveAsideFilesOf(uid uint32, dir string) (err error) {
 				return err
 			}
 		}
-		if err := os.Rename(filepath.Join(dir, e.Name()), filepath.Join(closed, e.Name())); err != nil {
+		err := os.Rename(filepath.Join(dir, e.Name()), filepath.Join(closed, e.Name()))
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
 	}

@@ -109,8 +109,7 @@ func (p *Pool) userOf(app sup.Name) (u *user.User, err error) {
 	} else {
 		u, err = p.number(app)
 	}
-	// An old guardian hides the arguments of other apps only from numbered accounts, and supplies no entries.
-	if errors.Is(err, errOldGuardian) && p.host.HidesProcesses && p.usesUserDB() {
+	if errors.Is(err, errOldGuardian) && p.derivesWithoutGuardian() {
 		u, err = p.derive(app)
 	}
 	if err != nil {
@@ -170,6 +169,10 @@ func (p *Pool) canDerive() bool {
 	findsEntries := p.host.CanMount || p.usesUserDB()
 	return findsEntries && p.mapsDerivedIDs("uid_map") && p.mapsDerivedIDs("gid_map")
 }
+
+// derivesWithoutGuardian reports whether the host makes up for an old guardian, which hides the arguments of other
+// apps only from numbered accounts, and supplies no entries.
+func (p *Pool) derivesWithoutGuardian() bool { return p.host.HidesProcesses && p.usesUserDB() }
 
 func (p *Pool) mapsDerivedIDs(file string) bool {
 	text, err := os.ReadFile(filepath.Join(p.root, "proc/self", file))

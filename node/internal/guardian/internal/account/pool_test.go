@@ -112,22 +112,42 @@ func TestIDFollowsFromTheNameWhereProgramsFindIt(t *testing.T) {
 	}
 }
 
-func TestUpgradeInPlaceGivesNoAccountToASecondApp(t *testing.T) {
-	h := newTestHost(t)
+// upgradeInPlace returns the pool of a host on which 0.13 has given out every account, and whose guardian still runs.
+func (h testHost) upgradeInPlace() *Pool {
 	for n := 1; n <= 3; n++ {
 		h.write(fmt.Sprint(n, ".app"), fmt.Sprintln("removed", n))
 	}
-	p := h.openWith(Host{CanMount: true, GuardianIsCurrent: func() bool { return false }})
-	if u, err := p.userOf("shop"); err == nil || !strings.Contains(err.Error(), "systemctl restart supnode") {
-		t.Errorf("without nss-systemd, userOf() = %v, %v, want the advice to restart the service", u, err)
-	}
 	h.write("etc/nsswitch.conf", "passwd: files systemd\n")
-	if u, err := p.userOf("shop"); err == nil {
-		t.Errorf("the app has the ID %s, from which that guardian hides no arguments", u.Uid)
-	}
+	return h.openWith(Host{CanMount: true, GuardianIsCurrent: func() bool { return false }})
+}
+
+func TestFullHostDerivesIDsAfterAnUpgradeInPlaceIfItCan(t *testing.T) {
+	h := newTestHost(t)
+	p := h.upgradeInPlace()
 	p.host.HidesProcesses = true
 	if got := h.credentials(p, "shop").UID; got != shopID {
-		t.Errorf("with nss-systemd, the app has the ID %d, want %d", got, shopID)
+		t.Errorf("the app has the ID %d, want %d", got, shopID)
+	}
+}
+
+func TestFullHostStillTakesNewAppsAfterAnUpgradeInPlace(t *testing.T) {
+	h := newTestHost(t)
+	p := h.upgradeInPlace()
+	h.write("1/.npmrc", "")
+	h.write("3/.npmrc", "")
+	h.write("tmp/public", "")
+	expect.NoError(t, os.Chmod(h.dir+"/tmp", 0o777|os.ModeSticky))
+	expect.NoError(t, h.run(&Credentials{UID: 60802, GID: 60802}, "umask 077; echo token > tmp/session"))
+
+	shop := h.credentials(p, "shop")
+	if shop.UID != 60802 {
+		t.Errorf("the app has the ID %d, want the numbered one with an empty home", shop.UID)
+	}
+	if h.run(shop, "cat tmp/session || cat tmp/*/session") == nil {
+		t.Error("the app reads a file of the account's former app")
+	}
+	if u, err := p.userOf("blog"); err == nil || !strings.Contains(err.Error(), "systemctl restart supnode") {
+		t.Errorf("with files in every other home, userOf() = %v, %v, want the advice to restart the service", u, err)
 	}
 }
 
