@@ -16,6 +16,8 @@ type Guard struct {
 	Allow       sup.AllowList `cbor:"2,keyasint,omitempty"`
 	Maintenance *Maintenance  `cbor:"3,keyasint,omitempty"`
 	Backends    []Backend     `cbor:"4,keyasint,omitempty"`
+	// Starting has the replicas of a protected route that get no requests yet, but may already listen.
+	Starting []Backend `cbor:"5,keyasint,omitempty"`
 }
 
 // Replicas returns the backends of a route, with or without a guard.

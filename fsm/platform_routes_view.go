@@ -172,7 +172,7 @@ func (sv *supervisor) addRouteBackends(routes map[string]*routeDraft) {
 		return
 	}
 	for c := range sv.children.All() {
-		if c.Phase != Running && !c.isBeingReplaced() || c.IsSupervisor() {
+		if c.Phase != Running && c.Phase != Placed && !c.isBeingReplaced() || c.IsSupervisor() {
 			continue
 		}
 		for _, r := range []*sup.Route{c.Spec.Route, next[c.Key.Child]} {
@@ -187,11 +187,15 @@ func (sv *supervisor) addRouteBackends(routes map[string]*routeDraft) {
 				if c.Spec.Route.IsProtected() && !route.IsProtected() { // an apply moves it to an open host or path
 					continue
 				}
+				b := Backend{Key: c.Key, Inc: c.Inc, Node: c.Node, Port: cmp.Or(r.Port, c.Spec.Port)}
+				if c.Phase == Placed && route.IsProtected() {
+					route.Guard.Starting = append(route.Guard.Starting, b)
+				}
 				if c.Phase != Running {
-					route.Draining = true
+					route.Draining = route.Draining || c.isBeingReplaced()
 				} else if n := len(route.Backends); n == 0 || route.Backends[n-1].Key != c.Key {
-					route.Backends = append(route.Backends, Backend{Key: c.Key, Inc: c.Inc, Node: c.Node,
-						Port: cmp.Or(r.Port, c.Spec.Port), Ready: !c.Disconnected() && !c.Unready(), Version: route.versionOf(c.Spec)})
+					b.Ready, b.Version = !c.Disconnected() && !c.Unready(), route.versionOf(c.Spec)
+					route.Backends = append(route.Backends, b)
 				}
 			}
 		}

@@ -202,6 +202,26 @@ func TestProtectedCommandAcceptsOnlyLoopbackConnections(t *testing.T) {
 	await.True(t, "the port of the next process is closed", func() bool { return !isOpen() })
 }
 
+func TestProtectedCommandIsConfinedBeforeItIsReady(t *testing.T) {
+	t.Parallel()
+	machine.NeedPidfds(t)
+	_, port, _ := net.SplitHostPort(machine.Addr())
+	answers := func(host string) bool { _, err := harness.Get(net.JoinHostPort(host, port)); return err == nil }
+	outside := ownAddress(t)
+	s := startSites(t)
+	apply := s.manifest("shop", "1", fmt.Sprintf("port: %s, init_timeout: 1h, ready: {command: [/usr/bin/test, -e, %q]}, "+
+		"route: {hosts: [shop.test], allow: [192.0.2.1]}", port, s.Path("loaded")))
+	applied := make(chan error, 1)
+	go func() {
+		_, err := s.Try("sed -i 's/ROLE: web/&, LISTEN_HOST: 0.0.0.0/' shop.yaml && " + apply)
+		applied <- err
+	}()
+	await.True(t, "the command listens", func() bool { return answers("127.0.0.1") })
+	await.True(t, "the port is closed to other hosts", func() bool { return !answers(outside) && answers("127.0.0.1") })
+	s.Write("loaded", "")
+	s.Must(<-applied)
+}
+
 // ownAddress returns an IPv4 address of this host other than a loopback address.
 func ownAddress(t *testing.T) string {
 	addrs, _ := net.InterfaceAddrs()

@@ -3,6 +3,7 @@ package ports
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/supnode/supnode/internal/health"
@@ -27,8 +28,12 @@ type replicaPort struct {
 func (t *table) protectedPorts(node sup.NodeName) map[replicaPort]bool {
 	ports := map[replicaPort]bool{}
 	for i := range t.Routes {
-		for _, b := range t.Routes[i].Replicas() {
-			if b.Node == node && t.Routes[i].IsProtected() {
+		r := &t.Routes[i]
+		if !r.IsProtected() {
+			continue
+		}
+		for _, b := range slices.Concat(r.Guard.Starting, r.Guard.Backends) {
+			if b.Node == node {
 				ports[replicaPort{b.Key, b.Inc, b.Port}] = true
 			}
 		}
