@@ -4,9 +4,11 @@ package apptmp
 
 import (
 	"errors"
+	"net"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -58,4 +60,31 @@ func TestFullDirectoryIsStillReplaced(t *testing.T) {
 		t.Errorf("the app sees %v, %v, want an empty directory", files, err)
 	}
 	expect.NoError(t, os.WriteFile(dir+"/export", nil, 0o644))
+}
+
+func TestLiveSocketsDoNotAge(t *testing.T) {
+	dir, err := os.MkdirTemp("", "") // the path of a socket is limited
+	expect.NoError(t, err)
+	t.Cleanup(func() { expect.NoError(t, os.RemoveAll(dir)) })
+	own, lastMonth := Path(dir, 7), time.Now().AddDate(0, -1, 0)
+	expect.NoError(t, os.MkdirAll(own, 0o700))
+	for name, isLive := range map[string]bool{"php.sock": true, "stale.sock": false} {
+		// As under a mount, the file is elsewhere than the path that the kernel has recorded.
+		l, err := net.Listen("unix", filepath.Join(dir, name))
+		expect.NoError(t, err)
+		defer l.Close()
+		file := filepath.Join(own, name)
+		expect.NoError(t, errors.Join(os.Rename(l.Addr().String(), file), os.Chtimes(file, lastMonth, lastMonth)))
+		if !isLive {
+			l.Close()
+		}
+
+		expect.NoError(t, TouchSockets([]string{dir}))
+
+		info, err := os.Stat(file)
+		expect.NoError(t, err)
+		if age := time.Since(info.ModTime()); (age < 24*time.Hour) != isLive {
+			t.Errorf("%s has the age %v", name, age)
+		}
+	}
 }
