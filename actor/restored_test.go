@@ -337,6 +337,24 @@ func TestRestoredInInitKeepsThePointerToAnEmptyState(t *testing.T) {
 	}
 }
 
+func TestStateThatMissedItsRestoreIsNotSaved(t *testing.T) {
+	r := newRig(t, withStore)
+	var errs [2]error
+	r.registry.Register(actor.New("holder", func(c *actor.Context, _ settings) (*exported, error) {
+		held := &exported{1}
+		s := held
+		c.Restored(&s)
+		errs = [2]error{c.Checkpoint(held), c.Checkpoint(s)}
+		return s, nil
+	}))
+	spec := r.spec("w", 1)
+	spec.Behavior, spec.State = "holder", []byte(`{"n":2}`)
+	wantErr(t, r.s.Spawn(spec), nil)
+	r.wait("started w 1")
+	wantErrText(t, errs[0], "Restored(s)")
+	wantErr(t, errs[1], nil)
+}
+
 func TestInterfaceKeepsTheTypeThatInitGaveIt(t *testing.T) {
 	type (
 		open    struct{ Cents int }

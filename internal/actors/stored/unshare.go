@@ -6,15 +6,16 @@ import "reflect"
 // Decoding writes through them, and other actors may have the same defaults.
 //
 // If state points to a pointer, that is usually the actor's whole state, to which its other code refers. It is
-// replaced only if replacesRoot is set and its value holds defaults, and nothing but saved data.
-func Unshare(state any, replacesRoot bool) {
+// replaced only if replacesRoot is set and its value holds defaults, and nothing but saved data. Unshare then returns
+// the former pointer.
+func Unshare(state any, replacesRoot bool) (replaced any) {
 	root := indirect(state)
 	if !root.CanAddr() { // decoding reports that
-		return
+		return nil
 	}
 	outer := reflect.ValueOf(state).Elem()
 	if replacesRoot && outer.Kind() == reflect.Pointer && !isBlank(root) && !holdsUnsaved(root, 0) {
-		root = outer
+		replaced, root = root.Addr().Interface(), outer
 	}
 	c := copier{ReferentOf(root.Addr()): root.Addr()}
 	if root.Kind() == reflect.Struct { // its unexported fields are the actor's own business
@@ -22,6 +23,13 @@ func Unshare(state any, replacesRoot bool) {
 	} else {
 		c.unshare(root, false)
 	}
+	return replaced
+}
+
+// LeadsTo reports whether state is the given pointer, or points to it.
+func LeadsTo(state, pointer any) bool {
+	root := indirect(state)
+	return root.CanAddr() && root.Addr().Interface() == pointer
 }
 
 // isBlank reports whether v holds only zero values, and empty maps and slices.
