@@ -40,7 +40,7 @@ func (m *mutation) among(known []string) string {
 	return ""
 }
 
-// The mutants, by component.
+// The mutants of the machines that have hooks for them.
 var (
 	AgentMutants = []string{"no_self_fence", "lease_from_answer", "spawn_without_session_check", "spawn_without_incarnation_check",
 		"stop_does_not_raise_mark", "register_before_stopped", "fence_not_first_on_resume", "register_any_nonce", "register_with_session",
@@ -52,20 +52,6 @@ var (
 		"orphan_waits_for_running", "schedule_ignores_local_time", "schedule_never_expires", "stop_before_turn", "move_without_turn",
 		"unresponsive_ignored", "extend_before_commit", "extension_ignored", "agents_not_extended", "starts_not_paced", "late_node_is_starved",
 		"alarms_not_inherited", "messages_not_inherited", "wake_slot_never_freed", "copy_takes_stream", "wait_from_earlier_renewal"}
-	CoreMutants = []string{"exit_applied_twice", "terminate_without_tombstone", "node_down_any_session", "register_any_replaced",
-		"report_any_incarnation", "slot_guard_off", "window_lost", "group_forgotten", "start_before_init", "stops_not_awaited",
-		"own_clock", "bounds_ignored", "choice_ignored", "suspects_trusted",
-		"cursor_follows_clock", "restore_catches_up", "failed_start_is_free", "members_expanded_once", "restart_steps_replayed",
-		"instance_not_recorded", "repeated_send_applied"}
-	WorldMutants = []string{"guardian_no_deadline", "p0_off", "p1_off", "restore_without_bump", "refusals_lost", "probe_any_session",
-		"stops_at_once", "levels_at_once", "tags_of_others", "hung_leader_stays", "leader_clock_trusted",
-		"term_saved_after_vote", "transfer_without_disks", "sole_server_suspends", "grant_beside_before_commit",
-		"no_relay", "no_early_search", "relay_loss_is_proof", "relay_grants",
-		"restart_refusal_ignored", "instance_ignores_boot", "stale_offer_handled", "start_drops_keys", "tunnel_is_proof",
-		"undecodable_is_crash", "verification_ignores_actors", "verification_ignores_daemons", "record_after_actions"}
-	ServerMutants = []string{"emptied_disk_votes", "begins_again", "file_counts", "vote_at_once", "new_disk_is_the_former", "removed_though_needed",
-		"former_servers_go_on", "restored_by_raft", "version_of_the_program", "upgraded_too_early", "older_server_added",
-		"sibling_taken_for_own", "bootstrap_ignores_leases", "bootstrap_ignores_keeps"}
 )
 
 // entry rewrites an entry to simulate a mutated FSM. It depends only on the state and the entry, so
