@@ -21,7 +21,7 @@ var operations = []operation{
 	{"apply the same site again", deploys("site", estateSite, "v3"), ""},
 	{"apply site without its web server", deploys("site", estateWorker[1:], ""), ""},
 	{"apply a newer site after two minutes", steps(reportsSlowStart("site"), deploys("site", estateSite, "v4")),
-		limited + "without an init_timeout or a volume, a start is overdue after two minutes"},
+		limited + "without an init_timeout, the update of a site is overdue after two minutes"},
 	{"apply a newer fresh", deploys("fresh", estateFresh, "v2"), ""},
 	{"apply a newer fresh after two minutes", steps(reportsSlowStart("fresh"), deploys("fresh", estateFresh, "v2")), ""},
 	{"apply app while an added web server starts", steps(addsWebServer, deploys("app", estateApp+estateCarts+estateShards, "v1")), ""},
@@ -111,7 +111,7 @@ var operations = []operation{
 	// Nodes
 	{"drain n1", plays("drain n1"), ""},
 	{"drain n1 after two minutes", steps(reportsSlowStart("site"), reportsSlowStart("fresh"), plays("drain n1")),
-		limited + "without an init_timeout or a volume, a start is overdue after two minutes"},
+		limited + "without an init_timeout, the update of a site is overdue after two minutes"},
 	{"undrain n1", plays("undrain n1"), ""},
 	{"rebalance", plays("rebalance"), ""},
 	{"move a key", plays("move app/carts/ann"), ""},

@@ -10,7 +10,7 @@ import (
 // A routed child, which is a child with an HTTP route, may take an hour to start, for example because it
 // listens on the wrong port. An apply that replaces such a child is a correction (S55a). This file finds
 // the corrected children and restarts them; correctStart (rollout_takeover.go) decides when.
-// A child whose update waits for its published ports (S50b), or whose start is overdue, counts as routed here.
+// A child whose update waits for its published ports (S50b), or whose start gives way, counts as routed here.
 
 // correctedChildren returns the children of sv that are, or contain, a routed child whose first start or
 // update is in progress and which next changes or removes. next may be nil.
@@ -40,7 +40,7 @@ func (s *State) corrects(next *sup.ChildSpec, c *Child) bool {
 	if c.IsSupervisor() {
 		return len(s.correctedChildren(s.subtree(c), next.Supervisor)) > 0
 	}
-	if c.Phase != Placed || !s.mustListen(c) && !s.isOverdue(c) || c.hasRunItsSpec() {
+	if c.Phase != Placed || !s.mustListen(c) && !s.givesWay(c) || c.hasRunItsSpec() {
 		return false
 	}
 	if len(s.AwaitedPorts(c)) > 0 && !slices.EqualFunc(c.Spec.Publish, next.Publish, samePorts) {

@@ -17,6 +17,7 @@ func TestProtectedStarts(t *testing.T) {
 		web      = `{"id": "web", "command": "/$V"` + withRoute + `}`
 		limited  = `{"id": "web", "command": "/$V", "init_timeout": "5m"` + withRoute + `}`
 		stateful = `{"id": "web", "command": "/$V"` + withRoute + withVolume + `}`
+		database = `{"id": "web", "command": "/$V"` + withVolume + `}`
 		api      = `, {"id": "api", "command": "/$V", "route": {"hosts": ["api.test"], "port": 81}, "init_timeout": "5m", "update": {"monitor": "0s"}}`
 		worker   = `, {"id": "worker", "command": "/v1"}`
 		nested   = `{"id": "sub", "supervisor": {"children": [` + web + `]}}`
@@ -35,6 +36,9 @@ func TestProtectedStarts(t *testing.T) {
 		"an overdue update is replaced":    {web, updating + "overdue web | deploy v3 | = v2:stopping | finish | = v3 | outcome"},
 		"init_timeout is never overdue":    {limited, updating + "deploy v3 | overdue web | = v2:restarting"},
 		"a volume is overdue too":          {stateful, updating + "deploy v3 | = v2:restarting | overdue web | = v2:stopping | finish | = v3"},
+		"but not in its first start":       {stateful, "deploy v1 | overdue web | deploy v2 | = v1:starting | finish | = v2 | outcome"},
+		"a database finishes its import":   {database, "deploy v1 | deploy v2 | overdue web | = v1:starting | finish | = v2 | outcome"},
+		"and its migration":                {database, updating + "overdue web | deploy v3 | = v2:restarting | finish | = v3 | outcome"},
 		"another start is still protected": {web + api, "deploy v1 | deploy v2 | overdue web | = v1:starting v1:starting | " +
 			"running app/api | overdue web | finish | = v2 v2 | outcome"},
 		"the last revision cancels":     {limited, updating + "deploy v1 | = v2:stopping | finish | = v1 | outcome"},

@@ -105,7 +105,7 @@ func (s *State) blockingChild(sv *supervisor) *Child {
 	}
 	for c := range sv.children.All() {
 		isNext := c.Wants || c.IsSupervisor() && c.Phase == Placed
-		if s.lacksNode(c) || isNext && sv.record.isLooping() || s.has(feature.LoopingGroups) && s.isOverdue(c) {
+		if s.lacksNode(c) || isNext && sv.record.isLooping() || s.has(feature.LoopingGroups) && s.givesWay(c) {
 			return c
 		}
 	}

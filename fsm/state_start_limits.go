@@ -159,11 +159,18 @@ func (s *State) isOverdue(c *Child) bool {
 	return p.Port != 0 || s.has(feature.OverdueStarts) && p.Left > sup.DefaultInitTimeout
 }
 
+// givesWay reports whether a newer apply or a drain may end the overdue start of c. A child with a volume may be
+// creating or migrating its data, and would later take the half for the whole. It gives way only if a site that has
+// worked is down.
+func (s *State) givesWay(c *Child) bool {
+	return s.isOverdue(c) && (!c.Stateful || c.Spec.Route != nil && c.Started())
+}
+
 // isProtected reports whether c may be migrating a database, so that neither a newer apply nor a drain may
 // stop it (S55a).
 func (s *State) isProtected(c *Child) bool {
 	startsNewSpec := c.Phase == Placed && s.mustListen(c) && !c.hasRunItsSpec()
-	return startsNewSpec && s.has(feature.ProtectedStarts) && !s.unreachable(c) && !s.isOverdue(c)
+	return startsNewSpec && s.has(feature.ProtectedStarts) && !s.unreachable(c) && !s.givesWay(c)
 }
 
 // hasProtectedStart reports whether a child in a supervisor's tree is protected.
