@@ -26,7 +26,10 @@ func (tx *txn) adoptImplied(sv *supervisor, next *sup.Spec) {
 			}
 		case c.Spec.Behavior == sup.ExecBehavior:
 			if spec, changed := c.ownSpec().Adopting(to); changed {
-				tx.storeSpec(sv, c, new(spec))
+				c = tx.storeSpec(sv, c, new(spec))
+				if c.PendingReason != "" { // it may no longer be tied to a node that is down
+					tx.editSlot(sv, c)
+				}
 			}
 		}
 	}

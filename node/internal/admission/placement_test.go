@@ -2,6 +2,7 @@ package admission
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/supnode/supnode/fsm"
@@ -76,4 +77,29 @@ func TestReaderRunsBesideTheWriterOfItsHostPath(t *testing.T) {
 	w.deploy(w.manifestOf(`"children": [` + fmt.Sprintf(reader, `], "count": 2`) + `]`)) // the world places them on n1
 	w.wantRefusal("a reader that runs elsewhere", w.manifestOf(`"children": [`+fmt.Sprintf(reader, `], "count": 2`)+", "+pinned+`]`),
 		"runs on n1", "`selector: {node: n2}`", "`shared_paths: [/srv/up/public]`")
+}
+
+func TestApplyTellsThatAReaderLosesItsOtherNodes(t *testing.T) {
+	const writer = `{"id": "app", "image": "app", "volumes": ["/srv/up:/up"], "selector": {"node": "n1"}}`
+	for _, c := range []struct {
+		count                  string
+		wasDeployed, isWarning bool
+	}{{`, "count": 3`, false, true}, {"", true, true}, {"", false, false}} {
+		w := newWorldOfTwo(t)
+		reader := `{"id": "static", "image": "app", "network": "private", "volumes": ["/srv/up:/www:ro"]` + c.count + `}`
+		if c.wasDeployed {
+			w.deploy(w.manifestOf(`"children": [` + reader + `]`))
+		}
+		both := `"children": [` + reader + ", " + writer + `]`
+		warns := func() bool {
+			r := w.checker().Admit(t.Context(), w.manifestOf(both), DryRun)
+			return strings.Count(fmt.Sprint(r.Warnings), "`shared_paths: [/srv/up]`") == 1
+		}
+		if got := warns(); got != c.isWarning {
+			t.Errorf("%+v: the first apply warns = %t", c, got)
+		}
+		if w.deploy(w.manifestOf(both)); warns() {
+			t.Errorf("%+v: the second apply warns too", c)
+		}
+	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/format/feature"
+	"github.com/supnode/supnode/internal/manifest/warning"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -58,9 +59,26 @@ func (r *candidate) placeReaders(ctx context.Context) *sup.Problem {
 		if placed[d.key] = node; node != "" {
 			d.spec.Imply(func(i *sup.Implied) { i.Node = node })
 		}
+		if node != "" && !isPlaced {
+			r.warnOfLostFailover(d, node)
+		}
 	}
 	r.setSpec(spec)
 	return nil
+}
+
+// warnOfLostFailover names a reader that has had other nodes, or has replicas, when it is first tied to one node.
+func (r *candidate) warnOfLostFailover(d declaration, node sup.NodeName) {
+	was, isDeployed := r.deployed()[d.key]
+	if r.mode != Submit && (isDeployed && !was.selector.Pinned() || !isDeployed && d.replicated) {
+		r.warn(warning.Placement, fmt.Sprintf("%s runs only on %s, where the app writes to a host path that it reads; "+
+			"if every node has the same files there, as with NFS, add %s", d, node, sharedPathsOf(d)))
+	}
+}
+
+// sharedPathsOf returns the line of a manifest that frees a reader.
+func sharedPathsOf(d declaration) string {
+	return fmt.Sprintf("`shared_paths: [%.1000s]`", strings.Join(slices.Concat(d.spec.SharedPaths, d.spec.ReadHostData()), ", "))
 }
 
 func (d declaration) writesOnOneNode() bool {
@@ -111,8 +129,7 @@ func (r *candidate) whyReaderCannotFollow(d declaration, node sup.NodeName) (why
 }
 
 func refuseReader(d, writer declaration, node sup.NodeName, why string) *sup.Problem {
-	paths := d.spec.ReadHostData()
 	return refuse(d.key, fmt.Sprintf("%s reads a host path to which %s writes on %s, but %s; to run it beside its data, add "+
-		"`selector: {node: %[3]s}`, or if every node has the same files there, as with NFS, add `shared_paths: [%.1000[5]s]`",
-		d, writer, node, why, strings.Join(slices.Concat(d.spec.SharedPaths, paths), ", ")))
+		"`selector: {node: %[3]s}`, or if every node has the same files there, as with NFS, add %[5]s",
+		d, writer, node, why, sharedPathsOf(d)))
 }

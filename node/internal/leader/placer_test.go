@@ -339,6 +339,30 @@ func TestS19S26PinnedChildWaitsAndReportsReasonOnce(t *testing.T) {
 	w.want(w.node(key("a", "x")) == "n2" && w.node(key("a", "y")) == "n2", "they start when it is back")
 }
 
+func TestPendingChildIsPlacedOnceAnApplyDropsItsImpliedPin(t *testing.T) {
+	w := three(t)
+	for _, n := range []sup.NodeName{"n4", "n5"} {
+		w.member(n, sup.ExecBehavior)
+	}
+	w.ready("n4", "n5")
+	apply := func(pin sup.NodeName) {
+		child := sup.ChildSpec{ID: "x", Behavior: sup.ExecBehavior, Args: sup.Args(sup.ExecArgs{Command: "/web"})}
+		child.Imply(func(i *sup.Implied) { i.Node = pin })
+		w.ask(fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: sup.Spec{Name: "a", Children: []sup.ChildSpec{child}}.WithDefaults()}})
+		w.settle()
+	}
+	apply("n4")
+	w.running()
+	w.down("n4")
+	for range 300 { // its lease ends, and so do those of the nodes without commands
+		w.renew("n5", second)
+		w.run(100 * ms)
+	}
+	w.want(w.st.Child(key("a", "x")).PendingReason != "", "the child is %+v, want it waiting", w.st.Child(key("a", "x")))
+	apply("")
+	w.want(w.node(key("a", "x")) == "n5", "the child is %+v, want it on n5", w.st.Child(key("a", "x")))
+}
+
 func TestS33RestartOfPendingChildFailsWithoutNode(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2", "n3")
