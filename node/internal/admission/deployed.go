@@ -157,6 +157,23 @@ func (r *candidate) isUnchanged(d declaration) bool {
 	return isDeployed && len(was.spec.RestartFields(*d.spec)) == 0
 }
 
+// inherits reports whether a one-off command has a setting in common with a deployed command, as after run --from.
+// That command may be older than a rule, which must not stop its migrations and consoles.
+func (r *candidate) inherits(d declaration, hasSetting func(deployed declaration) bool) (found bool) {
+	if r.Command.ApplyManifest != nil || d.spec.Resolved().Restart == sup.Permanent {
+		return false
+	}
+	r.View(func(s *fsm.State) {
+		for v := range s.Supervisors() {
+			if !found && v.Name == fsm.TopLevel(v.Name) {
+				manifest, _ := s.Manifest(v.Name, 0) // empty if there is none
+				found = slices.ContainsFunc(distinctCommands(&manifest), hasSetting)
+			}
+		}
+	})
+	return found
+}
+
 // refuse returns the refusal of a request because of one worker.
 func refuse(k sup.Key, detail string) *sup.Problem {
 	return &sup.Problem{Code: sup.CodeConflict, Supervisor: k.Supervisor, Child: k.Child, Detail: detail}

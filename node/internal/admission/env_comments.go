@@ -24,7 +24,8 @@ func (r *candidate) checkEnvComments(ctx context.Context) *sup.Problem {
 		if command.EnvSecret == "" && len(command.EnvFile) == 0 || r.isUnchanged(d) {
 			continue
 		}
-		if line := envfile.InlineComment(r.secretValue(command.EnvSecret)); line > 0 {
+		hasSecret := func(other declaration) bool { return other.command().EnvSecret == command.EnvSecret }
+		if line := envfile.InlineComment(r.secretValue(command.EnvSecret)); line > 0 && !r.inherits(d, hasSecret) {
 			return refuse(d.key, fmt.Sprintf(commentRefusal, line, "env_secret "+command.EnvSecret, d))
 		}
 		if len(command.EnvFile) == 0 {
@@ -34,7 +35,8 @@ func (r *candidate) checkEnvComments(ctx context.Context) *sup.Problem {
 		if pinned := d.selector; pinned.Pinned() {
 			nodes = slices.DeleteFunc(nodes, func(n *fsm.Node) bool { return n.Name != pinned.Node })
 		}
-		if found, ok := r.EnvFiles.FindComment(ctx, nodes, command.EnvFile); ok {
+		hasFiles := func(other declaration) bool { return slices.Equal(other.command().EnvFile, command.EnvFile) }
+		if found, ok := r.EnvFiles.FindComment(ctx, nodes, command.EnvFile); ok && !r.inherits(d, hasFiles) {
 			return refuse(d.key, fmt.Sprintf(commentRefusal, found.Line, fmt.Sprintf("env_file %s on %s", found.Path, found.Node), d))
 		}
 	}

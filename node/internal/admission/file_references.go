@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -31,7 +32,8 @@ func (r *candidate) checkFileReferences(ctx context.Context) *sup.Problem {
 		}
 		names := r.secretVariables(d)
 		for _, name := range slices.Sorted(maps.Keys(files)) {
-			if reference := r.findReference(ctx, files[name], names); reference != "" {
+			hasFile := func(other declaration) bool { return reflect.DeepEqual(other.spec.UndecidedFiles()[name], files[name]) }
+			if reference := r.findReference(ctx, files[name], names); reference != "" && !r.inherits(d, hasFile) {
 				return refuse(d.key, fmt.Sprintf("nothing replaces %s in the file %s of %s, so the program would get that text; "+
 					"add `expand: true` to the file, or `expand: false` if the program replaces it", reference, name, d))
 			}

@@ -94,6 +94,31 @@ func TestEveryPathRefusesAnUnsafeChild(t *testing.T) {
 	}
 }
 
+func TestOneOffInheritsWhatAnEarlierReleaseHasDeployed(t *testing.T) {
+	for _, command := range []string{
+		`"command": "/web", "env_secret": "commented"`,
+		`"command": "/web", "env_file": "/etc/commented.env"`,
+		`"command": "/web", "env_secret": "plain", "files": {"a.conf": {"content": "requirepass ${PW}"}}`,
+	} {
+		w := newWorldWithVariables(t)
+		run := func(restart string) *sup.Problem {
+			cmd := pathsOf["run"](w, command+`, "restart": "`+restart+`"`)
+			cmd.StartSupervisor.Spec.Name = "run-1"
+			return w.checker().Admit(t.Context(), cmd, Submit).Problem
+		}
+		if run("temporary") == nil {
+			t.Errorf("%s: a one-off command without a source is accepted", command)
+		}
+		w.do(w.childOf(command)) // without today's checks
+		if p := run("temporary"); p != nil {
+			t.Errorf("%s: the one-off command is refused: %v", command, p)
+		}
+		if run("permanent") == nil {
+			t.Errorf("%s: a new service is accepted", command)
+		}
+	}
+}
+
 func TestEveryPathMeansTheSame(t *testing.T) {
 	for name, request := range pathsOf {
 		w := newWorld(t)
