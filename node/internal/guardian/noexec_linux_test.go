@@ -16,10 +16,13 @@ import (
 )
 
 // noexecRig returns a rig whose stand-in for /run has noexec, and whose stand-in for /dev/shm has the given flags.
-func noexecRig(t *testing.T, shmFlags uintptr) (_ *rig, dirs []string) {
+func noexecRig(t *testing.T, shmFlags uintptr, options ...func(*Config)) (_ *rig, dirs []string) {
 	for _, flags := range []uintptr{unix.MS_NOEXEC, shmFlags} {
 		dir := machine.MountTmpfs(t, t.TempDir(), "mode=755")
 		if err := unix.Mount("", dir, "", unix.MS_REMOUNT|flags, ""); err != nil {
+			t.Fatal(err)
+		}
+		if err := unix.Mount("", dir, "", unix.MS_SHARED, ""); err != nil { // as under systemd
 			t.Fatal(err)
 		}
 		dirs = append(dirs, filepath.Join(dir, "nodes"))
@@ -27,7 +30,8 @@ func noexecRig(t *testing.T, shmFlags uintptr) (_ *rig, dirs []string) {
 	usual := runrecord.Dirs
 	t.Cleanup(func() { runrecord.Dirs = usual })
 	runrecord.Dirs = func() []string { return dirs }
-	return newRig(t, func(c *Config) { c.Bundles = struct{ Bundles }{} }), dirs // the tests use no bundle
+	withoutBundles := func(c *Config) { c.Bundles = struct{ Bundles }{} } // the tests use none
+	return newRig(t, append(options, withoutBundles)...), dirs
 }
 
 // withoutMounting calls f on a thread that may not mount.
@@ -80,6 +84,18 @@ func TestOwnFileRunsDespiteNoexec(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestOwnFileRunsDespiteNoexecInAPIDNamespace(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
+	machine.NeedPIDNamespace(t)
+	r, _ := noexecRig(t, unix.MS_NOEXEC, func(c *Config) { c.Isolation = PIDNamespace })
+	r.waitEnd(r.shell("exit 1")) // the guardian now has its mount namespace
+	if e := r.waitEnd(r.start(Program{Command: sup.FilesDir + "/run", Files: ownScript})); e.Output != "ran" {
+		t.Errorf("got %+v", e)
 	}
 }
 

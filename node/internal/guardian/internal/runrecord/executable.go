@@ -52,14 +52,20 @@ func mountExecutable(dir string) error {
 		return err
 	}
 	err := unix.Mount("", dir, "", unix.MS_BIND|unix.MS_REMOUNT|unix.MS_NOSUID|unix.MS_NODEV, "")
+	if err == nil { // a new mount reaches the guardian's own mount namespace, which a change of flags does not
+		err = unix.Mount(dir, dir, "", unix.MS_BIND, "")
+	}
 	if err != nil {
 		unmount(dir)
 	}
 	return err
 }
 
+// unmount removes the two mounts of mountExecutable.
 func unmount(dir string) {
-	_ = unix.Unmount(dir, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW) // it is usually no mount point
+	for range 2 {
+		_ = unix.Unmount(dir, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW) // it is usually no mount point
+	}
 }
 
 // UnmountExecutableDir lets systemd clear /run/supnode after a node was killed. It skips mount points.
