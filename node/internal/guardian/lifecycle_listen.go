@@ -57,5 +57,6 @@ func (t *task) errorsExceedLimit() string {
 	if since := t.probes.schedule.errorsSince; since == 0 || boottime.Now()-since < limit {
 		return ""
 	}
-	return fmt.Sprintf("answered its readiness probe with status %d for %s", http.StatusInternalServerError, time.Duration(limit))
+	return fmt.Sprintf("answered its readiness probe with status %d for %s (set init_timeout if it needs longer)",
+		http.StatusInternalServerError, time.Duration(limit))
 }
