@@ -116,6 +116,7 @@ func (r *Runner) begin() {
 	r.work.Go(func() { r.cgroups.KeepReserve(r.quit) })
 	r.work.Go(r.watchFence)
 	r.work.Go(r.watchStarts)
+	r.work.Go(r.tendMounts)
 	go r.run()
 }
 

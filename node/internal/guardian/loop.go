@@ -14,7 +14,6 @@ import (
 func (r *Runner) run() {
 	defer close(r.done)
 	defer r.releaseAll()
-	defer r.config.keepSocketsOfApps()()
 	ping := time.NewTicker(r.config.ping)
 	defer ping.Stop()
 	for {

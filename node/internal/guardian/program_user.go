@@ -4,18 +4,13 @@ package guardian
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"os"
 	"slices"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/guardian/internal/account"
-	"github.com/supnode/supnode/node/internal/guardian/internal/apptmp"
 	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
 )
@@ -47,25 +42,6 @@ func (c *Config) openAccounts() (err error) {
 		return errors.New("the node is not root, so commands would inherit CAP_SETUID; remove the unit's drop-in accounts.conf")
 	}
 	return nil
-}
-
-// keepSocketsOfApps keeps the host from cleaning up their sockets, until the result is called.
-func (c *Config) keepSocketsOfApps() (stop func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	var task sync.WaitGroup
-	if c.pool != nil {
-		task.Go(func() {
-			for range poll.Every(ctx, time.Hour) {
-				if err := apptmp.TouchSockets(apptmp.Dirs()); err != nil {
-					c.Logger.Warn("systemd may delete the idle sockets of apps", "error", err)
-				}
-			}
-		})
-	}
-	return func() {
-		cancel()
-		task.Wait()
-	}
 }
 
 // user returns the credentials of a child's command and the variables of its user. The credentials are nil for a

@@ -68,6 +68,14 @@ exits 1 try -- /tmp/program | has 'each app has its own /tmp'
 on 1 sh -ec 'printf "d %s 1777 root root 0\n" /tmp /var/tmp | systemd-tmpfiles --clean /dev/stdin /run/tmpfiles.d/supnode-apps.conf'
 supnode exec shop/db -- sh -ec 'test ! -e /tmp/export; touch /tmp/new'
 
+# A running command keeps its directories and its name when the host clears /tmp or adds a user.
+supnode run tidy --node n1 -- sh -c 'while sleep 0.2; do
+  round=$(cat /etc/round 2>&1); touch /tmp/own && grep -q "^supnode-$(id -u):" /etc/passwd && echo "works $round"; done'
+on 1 sh -ec 'rm -rf /tmp/* || true; useradd --system monitor; echo afterwards > /etc/round'
+await 'supnode logs tidy | has "works afterwards"'
+on 1 sh -ec 'test -e /tmp/supnode-apps/*/own; test ! -e /tmp/own; ! grep ^supnode-2 /etc/passwd'
+supnode rm --force tidy
+
 # The proxy has no privileges, and a visitor does not come from a loopback address.
 curl -sf 10.0.0.1:8080/app.py | has source-code
 await 'supnode logs shop/db | grep "^10.0.0.1 .*app.py"'

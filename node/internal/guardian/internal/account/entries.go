@@ -18,8 +18,7 @@ import (
 )
 
 // A derived account is not in the host's /etc/passwd. Its commands get copies of that file and of /etc/group with
-// their entry, which static programs need. Other services, and commands whose copies useradd has detached, find the
-// entry through nss-systemd.
+// their entry, which static programs need. Other services find the entry through nss-systemd.
 
 const (
 	derivedPrefix = "supnode-"

@@ -24,6 +24,17 @@ const (
 	standInOptions = "mode=1777,size=64m,nr_inodes=16k"
 )
 
+// OwnDescriptors is the directory through which a thread names its descriptors.
+const OwnDescriptors = "/proc/thread-self/fd"
+
+// Parents lists the directories that hold those of the apps.
+func Parents() (parents []string) {
+	for _, dir := range Dirs() {
+		parents = append(parents, filepath.Join(dir, parentName))
+	}
+	return parents
+}
+
 // Path returns where the host has the directory that a user sees as dir.
 func Path(dir string, uid uint32) string { return filepath.Join(dir, parentName, fmt.Sprint(uid)) }
 
@@ -33,8 +44,8 @@ func Contains(dir, path string) bool { return strings.HasPrefix(filepath.Clean(p
 // CleaningRules returns the lines of tmpfiles.d with which systemd ages only the contents of the directories.
 func CleaningRules() string {
 	var rules strings.Builder
-	for _, dir := range Dirs() {
-		fmt.Fprintf(&rules, "X %s\nX %[1]s/*\n", filepath.Join(dir, parentName))
+	for _, parent := range Parents() {
+		fmt.Fprintf(&rules, "X %s\nX %[1]s/*\n", parent)
 	}
 	return rules.String()
 }
@@ -42,7 +53,22 @@ func CleaningRules() string {
 // Mount replaces dirs with those of a user, in the mount namespace of the calling thread. It skips a directory that
 // the host lacks or that is read-only. Where there is no room for the user's directory, the namespace gets a small
 // one in memory, so that a full /tmp keeps no command from starting.
-func Mount(dirs []string, uid uint32) error {
+func Mount(dirs []string, uid uint32) error { return mount(dirs, uid, OwnDescriptors) }
+
+// Remount replaces mounts whose directories the host has deleted. descriptors is a path to OwnDescriptors.
+func Remount(dirs []string, uid uint32, descriptors string) error {
+	for _, dir := range dirs {
+		if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil {
+			return &os.PathError{Op: "unmount", Path: dir, Err: err}
+		}
+		if err := mount([]string{dir}, uid, descriptors); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func mount(dirs []string, uid uint32, descriptors string) error {
 	type pair struct{ source, target int }
 	var pairs []pair
 	var full []int
@@ -67,7 +93,7 @@ func Mount(dirs []string, uid uint32) error {
 		defer unix.Close(source)
 		pairs = append(pairs, pair{source, target})
 	}
-	const fd = "/proc/thread-self/fd/%d"
+	fd := descriptors + "/%d"
 	for _, target := range full {
 		if err := unix.Mount("tmpfs", fmt.Sprintf(fd, target), "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, standInOptions); err != nil {
 			return fmt.Errorf("replace a full temporary directory: %w", err)
@@ -128,8 +154,8 @@ func MoveAside(uid uint32) {
 
 // forEach calls f with each parent that exists, and the name of the user's directory there.
 func forEach(uid uint32, f func(parent int, name string)) {
-	for _, dir := range Dirs() {
-		parent, err := unix.Open(filepath.Join(dir, parentName), unix.O_PATH|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+	for _, path := range Parents() {
+		parent, err := unix.Open(path, unix.O_PATH|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 		if err == nil {
 			f(parent, fmt.Sprint(uid))
 			unix.Close(parent)

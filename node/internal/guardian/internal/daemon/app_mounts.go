@@ -37,7 +37,7 @@ func (w *reaper) enterMounts(s *wire.Spawn) (restore func(), err error) {
 	case err != nil:
 		return restore, err
 	case m.Passwd != "":
-		err = errors.Join(bind(m.Passwd, "/etc/passwd"), bind(m.Group, "/etc/group"))
+		err = errors.Join(bind(m.Passwd, passwdFile), bind(m.Group, groupFile))
 		if errors.Is(err, unix.ENOENT) { // someone has deleted the copies, which must not fail a probe
 			err = nil
 		}
@@ -52,7 +52,7 @@ func CheckMounts() error {
 		runtime.LockOSThread() // for good, because the thread no longer shares its working directory
 		restore, err := unshareMounts()
 		if err == nil {
-			err = bind("/etc/passwd", "/etc/passwd")
+			err = bind(passwdFile, passwdFile)
 		}
 		restore()
 		result <- err
