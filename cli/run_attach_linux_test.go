@@ -106,6 +106,16 @@ func TestJobStreams(t *testing.T) {
 			t.Errorf("with %s: got %q and %q, want data on stdout and oops on stderr", flag, out, errs)
 		}
 	}
+	both, err := os.Create(filepath.Join(dir, "both")) // as after 2>&1
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer both.Close()
+	alternate := r.args("run job --wait --restart transient", "/bin/sh", "-c", "for i in 1 2 3; do echo o$i; echo e$i >&2; done")
+	new(cli.Program).Run(t.Context(), alternate, cli.IO{Out: both, Err: both})
+	text, _ := os.ReadFile(both.Name())
+	r.contains(string(text), "o1\ne1\no2\ne2\no3\ne3\n")
+
 	old := r.through(func(w http.ResponseWriter, q *http.Request) bool {
 		if q.URL.Path == "/v1/cluster" {
 			io.WriteString(w, `{"version": 4}`)

@@ -21,6 +21,7 @@ import (
 type jobStreams struct {
 	input    *jobInput
 	attach   bool // otherwise the job gets no input, and its output comes from its log
+	isJoined bool // this command's stdout and stderr are one file, pipe or terminal
 	wantsLog bool // the user chose a flag with which the output comes from the log, as one stream
 	terminal bool // the job has a terminal, which is connected to ours instead of input
 	version  int  // of the cluster
@@ -39,6 +40,7 @@ func (c *command) planStreams(ctx context.Context, f *childFlags) (jobStreams, e
 		return jobStreams{input: newJobInput(nil, false), terminal: true, version: version}, c.planTerminal(f)
 	}
 	s := jobStreams{input: newJobInput(c.In, f.interactive), version: version}
+	s.isJoined = os.SameFile(statOf(c.jobOutput()), statOf(c.Err))
 	obstacle := ""
 	switch restart := f.spec["restart"]; {
 	case f.exec["tty"] == true || f.exec["stdin_open"] == true || restart != nil && restart != string(supervisor.Temporary):
@@ -60,8 +62,9 @@ func (c *command) planStreams(ctx context.Context, f *childFlags) (jobStreams, e
 }
 
 // splitLog has the log keep the outputs of a job apart if this command will not attach to them. A terminal has only one.
+// Only a single stream keeps their order, which matters if both go to one place.
 func (s *jobStreams) splitLog(f *childFlags) {
-	if s.wantsLog && f.exec["tty"] != true && f.exec["log"] == nil && feature.SplitLogs.In(s.version) {
+	if s.wantsLog && !s.isJoined && f.exec["tty"] != true && f.exec["log"] == nil && feature.SplitLogs.In(s.version) {
 		f.exec["log"], s.wantsLog = supervisor.LogSplit, false
 	}
 }
