@@ -3,6 +3,7 @@
 package browser
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"syscall"
@@ -37,8 +38,8 @@ children:
 func startFromInit(s *harness.Sandbox) {
 	s.Run("supnode init --containers n1=127.0.0.1; mkdir /run/supnode /run/volumes")
 	config := s.Path("cluster/n1/supnode.yaml")
-	s.Must(cluster.Configure(config, `{node: {data_dir: /run/data}, cluster: {lease_ttl: 20s}, routes: {acme: null},
-		exec: {uploads: /run/uploads, volumes: /run/volumes, cgroup: "off", containers: {volumes: [/usr]}}}`))
+	s.Must(cluster.Configure(config, fmt.Sprintf(`{node: {data_dir: /run/data}, cluster: {lease_ttl: 20s}, routes: {acme: null},
+		exec: {uploads: %q, volumes: /run/volumes, cgroup: "off", containers: {volumes: [/usr]}}}`, s.Path("uploads"))))
 	s.UseStorage("n1")
 	node := process.Start(s, exec.Command(harness.Supnode(s), "start", "--config", config))
 	node.MustKeepRunning()
