@@ -27,7 +27,7 @@ func (tx *txn) adoptImplied(sv *supervisor, next *sup.Spec) {
 		case c.Spec.Behavior == sup.ExecBehavior:
 			if spec, changed := c.ownSpec().Adopting(to); changed {
 				c = tx.storeSpec(sv, c, new(spec))
-				if c.PendingReason != "" { // it may no longer be tied to a node that is down
+				if c.PendingReason != "" { // the leader may now find it a node; this changes no stored state
 					tx.editSlot(sv, c)
 				}
 			}

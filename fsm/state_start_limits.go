@@ -163,7 +163,7 @@ func (s *State) isOverdue(c *Child) bool {
 // creating or migrating its data, and would later take the half for the whole. It gives way only if a site that has
 // worked is down.
 func (s *State) givesWay(c *Child) bool {
-	return s.isOverdue(c) && (!c.Stateful || c.Spec.Route != nil && c.Started())
+	return s.isOverdue(c) && (!c.Stateful || c.Spec.Route != nil && c.Swap != nil && c.LastNode != "")
 }
 
 // isProtected reports whether c may be migrating a database, so that neither a newer apply nor a drain may

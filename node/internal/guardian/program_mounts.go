@@ -51,10 +51,11 @@ func (m *appMounts) sharedTemp() string {
 	return m.problem
 }
 
+func (p Program) namesUser() bool { return p.User != "" && p.User != account.Auto }
+
 // mounts returns nil unless a command runs under its app's account, and the node can mount.
 func (p Program) mounts(c Config, who *account.Credentials) *wire.Mounts {
-	isNamed := p.User != "" && p.User != account.Auto
-	if isNamed || !c.pool.Has(who) || !account.IsPoolID(who.UID) || !c.mounts.available() {
+	if p.namesUser() || !c.pool.Has(who) || !account.IsPoolID(who.UID) || !c.mounts.available() {
 		return nil
 	}
 	m := &wire.Mounts{Temp: c.mounts.temp}

@@ -35,7 +35,7 @@ func (r *Runner) tendMounts() {
 			return
 		case <-time.After(time.Until(poll.NextTick(time.Now(), repairInterval))):
 		}
-		if stamp, g := daemon.StampMounts(), r.currentGuardian(); stamp != seen && g != nil {
+		if stamp, g := daemon.StampMounts(), r.currentGuardian(); stamp != seen && g != nil && m.available() {
 			seen = stamp
 			r.repairMounts(g)
 		}
@@ -52,7 +52,7 @@ func (r *Runner) tendMounts() {
 func (r *Runner) repairMounts(g *guardian) {
 	for _, pid := range proc.Children(g.process.Pid) {
 		t := r.rootOwner(g, pid)
-		if t == nil || t.isContainer() {
+		if t == nil || t.isContainer() || t.program.namesUser() {
 			continue
 		}
 		damage := daemon.FindDamage(pid, g.process.Pid)

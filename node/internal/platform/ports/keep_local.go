@@ -22,6 +22,8 @@ type replicaPort struct {
 	key  sup.Key
 	inc  sup.Incarnation
 	port int
+	// starts makes a port that was checked before its command listened count as new once that is ready.
+	starts bool
 }
 
 // protectedPorts returns the ports of a node's commands that are behind a password or allow.
@@ -32,9 +34,9 @@ func (t *table) protectedPorts(node sup.NodeName) map[replicaPort]bool {
 		if !r.IsProtected() {
 			continue
 		}
-		for _, b := range slices.Concat(r.Guard.Starting, r.Guard.Backends) {
+		for j, b := range slices.Concat(r.Guard.Starting, r.Guard.Backends) {
 			if b.Node == node {
-				ports[replicaPort{b.Key, b.Inc, b.Port}] = true
+				ports[replicaPort{b.Key, b.Inc, b.Port, j < len(r.Guard.Starting)}] = true
 			}
 		}
 	}

@@ -55,17 +55,31 @@ func CleaningRules() string {
 // one in memory, so that a full /tmp keeps no command from starting.
 func Mount(dirs []string, uid uint32) error { return mount(dirs, uid, OwnDescriptors) }
 
-// Remount replaces mounts whose directories the host has deleted. descriptors is a path to OwnDescriptors.
-func Remount(dirs []string, uid uint32, descriptors string) error {
-	for _, dir := range dirs {
-		if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil {
+// IsDeleted reports whether dir is a mount of a directory that the host has deleted. It follows no link, because that
+// may lead into a directory of the app.
+func IsDeleted(dir string) bool {
+	var stat unix.Stat_t
+	return unix.Lstat(dir, &stat) == nil && stat.Nlink == 0
+}
+
+// Remount replaces such a mount. descriptors is a path to OwnDescriptors.
+func Remount(dir string, uid uint32, descriptors string) (err error) {
+	for IsDeleted(dir) { // it has a second mount if another directory is a link to it
+		if err := unix.Unmount(dir, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW); err != nil {
 			return &os.PathError{Op: "unmount", Path: dir, Err: err}
 		}
-		if err := mount([]string{dir}, uid, descriptors); err != nil {
-			return err
+	}
+	const attempts = 3 // the host may still be deleting
+	for range attempts {
+		if err = mount([]string{dir}, uid, descriptors); err == nil {
+			return nil
 		}
 	}
-	return nil
+	return errors.Join(err, mountStandIn(dir)) // the app must not keep the host's directory
+}
+
+func mountStandIn(target string) error {
+	return unix.Mount("tmpfs", target, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, standInOptions)
 }
 
 func mount(dirs []string, uid uint32, descriptors string) error {
@@ -95,7 +109,7 @@ func mount(dirs []string, uid uint32, descriptors string) error {
 	}
 	fd := descriptors + "/%d"
 	for _, target := range full {
-		if err := unix.Mount("tmpfs", fmt.Sprintf(fd, target), "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, standInOptions); err != nil {
+		if err := mountStandIn(fmt.Sprintf(fd, target)); err != nil {
 			return fmt.Errorf("replace a full temporary directory: %w", err)
 		}
 	}

@@ -10,34 +10,31 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prometheus/procfs"
+	"golang.org/x/sys/unix"
 )
 
 // TouchSockets renews the times of the sockets that apps have bound in their copies of dirs. systemd spares a live
 // socket only at the path that it was bound to, and would delete these after some days without a connection.
 func TouchSockets(dirs []string) error {
-	proc, err := procfs.NewDefaultFS()
-	if err != nil {
-		return err
-	}
-	sockets, err := proc.NetUNIX()
-	if err != nil {
-		return err
-	}
+	sockets, err := os.ReadFile("/proc/net/unix")
 	for _, dir := range dirs {
 		var names []string
-		for _, s := range sockets.Rows {
-			if name, ok := strings.CutPrefix(s.Path, dir+"/"); ok {
-				names = append(names, name)
+		for line := range strings.Lines(string(sockets)) { // the path ends the line
+			if _, name, found := strings.Cut(line, " "+dir+"/"); found {
+				names = append(names, strings.TrimSuffix(name, "\n"))
 			}
 		}
 		names = slices.Compact(slices.Sorted(slices.Values(names))) // each accepted connection repeats the path
-		apps, _ := os.ReadDir(filepath.Join(dir, parentName))       // it may not exist yet
+		parent := filepath.Join(dir, parentName)
+		if stat := new(unix.Stat_t); len(names) == 0 || unix.Lstat(parent, stat) != nil || int(stat.Uid) != os.Geteuid() {
+			continue // anyone may have taken the parent's name
+		}
+		apps, _ := os.ReadDir(parent) // the host may just have deleted it
 		for _, app := range apps {
-			touchSocketsIn(filepath.Join(dir, parentName, app.Name()), names)
+			touchSocketsIn(filepath.Join(parent, app.Name()), names)
 		}
 	}
-	return nil
+	return err
 }
 
 func touchSocketsIn(dir string, names []string) {

@@ -43,7 +43,7 @@ type Damage struct {
 func FindDamage(pid, guardian int) Damage {
 	d, root := Damage{pid: pid, guardian: guardian}, proc.Path(pid, "root")
 	for _, dir := range apptmp.Dirs() {
-		if stat := new(unix.Stat_t); unix.Stat(root+dir, stat) == nil && stat.Nlink == 0 {
+		if apptmp.IsDeleted(root + dir) {
 			d.deleted = append(d.deleted, dir)
 		}
 	}
@@ -107,7 +107,10 @@ func (d Damage) repairIn(namespace int, m *wire.Mounts, uid uint32) error {
 			err = errors.Join(err, bind(own, file))
 		}
 	}
-	return errors.Join(err, apptmp.Remount(d.deleted, uid, "."))
+	for _, dir := range d.deleted {
+		err = errors.Join(err, apptmp.Remount(dir, uid, "."))
+	}
+	return err
 }
 
 func isSameFile(a, b string) bool {
