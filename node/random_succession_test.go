@@ -27,7 +27,10 @@ func TestL10SuccessionTable(t *testing.T) {
 	for name, stagger := range map[string]time.Duration{"small": 0, "large": largestStagger} {
 		for _, cell := range successionCells() {
 			cell.stagger = stagger
-			t.Run(name+" cluster, "+cell.String(), cell.judge)
+			t.Run(name+" cluster, "+cell.String(), func(t *testing.T) {
+				t.Parallel()
+				cell.judge(t)
+			})
 		}
 	}
 }
