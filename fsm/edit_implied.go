@@ -4,12 +4,13 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/supnode/supnode/internal/format/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 // adoptImplied gives a tree the implied settings of a manifest, which restart nothing. It runs before the
-// rollout, so that a child which is replaced already has the new time to stop. No feature gate is needed,
-// because the entries of an earlier cluster version imply nothing.
+// rollout, so that a child which is replaced already has the new time to stop. Adopting needs no feature gate,
+// because the entries of a cluster version before 12 imply nothing.
 func (tx *txn) adoptImplied(sv *supervisor, next *sup.Spec) {
 	tx.adoptImpliedDeclarations(sv, next)
 	specs := specsByID(next)
@@ -27,7 +28,7 @@ func (tx *txn) adoptImplied(sv *supervisor, next *sup.Spec) {
 		case c.Spec.Behavior == sup.ExecBehavior:
 			if spec, changed := c.ownSpec().Adopting(to); changed {
 				c = tx.storeSpec(sv, c, new(spec))
-				if c.PendingReason != "" { // the leader may now find it a node; this changes no stored state
+				if c.PendingReason != "" && tx.has(feature.DroppedPins) { // the leader may now find it a node
 					tx.editSlot(sv, c)
 				}
 			}
